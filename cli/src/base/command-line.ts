@@ -40,11 +40,3 @@ export function plainCommandOf(command: string): string[] {
 /** Replaces a plain command with shell code. */
 export const withScript = (command: string, script: string): string =>
   [...split(command).own, "--", shellQuote(script)].join(" ");
-
-/** Formats seconds as a flag's value, such as `1d2h30m`, without rounding. */
-export function durationArgument(seconds: number): string {
-  const counts = { d: seconds / 86_400, h: (seconds / 3600) % 24, m: (seconds / 60) % 60, s: seconds % 60 };
-  return Object.entries(counts)
-    .flatMap(([unit, count]) => (count < 1 ? [] : `${Math.floor(count)}${unit}`))
-    .join("");
-}

@@ -104,6 +104,8 @@ export function renderForCaller(caller: Caller, message: Message): string {
         return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
       case "allow":
         return caller.isPython ? `\`allow=${JSON.stringify(mention.kinds)}\`` : mention.text;
+      case "package":
+        return caller.isPython ? '`with_packages=["PACKAGE"]`' : "`--with PACKAGE`";
       case "task-file":
       case "secrets":
       case "command-line":

@@ -47,13 +47,12 @@ export async function standBy(
     },
   });
   const isKept = async (dekuper: NodeDekuper): Promise<boolean> => {
-    const { account } = dekuper;
-    const { phase, warmUntil = 0, consumer, run, round = 1 } = await account.load(held.kept);
-    const [lease] = run?.leases ?? [];
-    if (phase !== "warm" || warmUntil <= account.now() || lease === undefined) return false;
+    const kept = await dekuper.local.keptMachineOf(held.kept);
+    if (kept === undefined) return false;
+    const { consumer, lease, round } = kept;
     if (Date.now() - askedAt < PROVIDER_POLL_INTERVAL_MS) return true;
     const { node, taskId, index } = lease;
-    const { links } = account.access(consumer);
+    const { links } = dekuper.account.access(consumer);
     const status = await links.ask(
       node,
       "status",

@@ -6,9 +6,7 @@
 
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import { awaitsCollection, findResultsToCollect } from "@dekuper/client/internal/results";
 import { formatPathList } from "@dekuper/client/internal/runs";
-import type { RunRecord } from "@dekuper/client/internal/storage";
 import { poll } from "@dekuper/client/internal/time";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
@@ -79,41 +77,25 @@ export async function ensureStandbyProcess(
     await startInBackground(context, ["standby", id], "standby").catch(() => undefined);
 }
 
-/** Returns true if a run is unfinished, or still has a pending request such as a stop. */
-export const needsSupervisor = (record: RunRecord): boolean => !record.isClosed || hasOpenRequest(record);
-
-const hasOpenRequest = ({ wishes }: RunRecord): boolean =>
-  wishes.some(({ settledAt }) => settledAt === undefined);
-
 /** Hands unsupervised runs to a background supervisor, and waits until it has taken them all. Throws if it exits first. */
 export async function detach(
   context: CommandContext,
   runs: readonly RunHandle[],
   started?: DetachedProcess,
 ): Promise<SupervisorProcess> {
-  const { account } = await context.dekuper();
-  /** Returns a run's supervisor, `{}` if the run needs none, or undefined if it needs one and has none. */
-  const holderOf = async ({ id }: RunHandle) => {
-    const record = await account.load(id);
-    return (await account.host.locks.supervisorOf(record)) ?? (needsSupervisor(record) ? undefined : {});
-  };
+  const { local } = await context.dekuper();
+  const supervisions = () => Promise.all(runs.map(({ id }) => local.supervisionOf(id)));
   await Promise.all(runs.map((run) => run.release()));
-  const before = await Promise.all(runs.map(holderOf));
-  const records = await Promise.all(runs.map(({ id }) => account.load(id)));
-  // A managed run also needs a local process while a pending request has to be delivered to its controller.
-  const orphans = runs.filter(
-    (_, at) =>
-      before[at] === undefined ||
-      awaitsCollection(records[at] as RunRecord) ||
-      (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
-  );
+  const before = await supervisions();
+  const orphans = runs.filter((_, at) => before[at]?.needsProcess);
   const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
   const look = async () => {
     const isRunning = child !== undefined && isAlive(child.identity);
-    const holders = await Promise.all(runs.map(holderOf));
-    if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
+    const now = await supervisions();
+    if (now.every(({ isCovered }) => isCovered))
+      return now.find(({ holder }) => holder?.pid !== undefined)?.holder ?? {};
     if (isRunning) return undefined;
-    (await account.host.locks.take("room"))(); // reports a full disk, which the child could not log
+    await local.requireWritable(); // reports a full disk, which the child could not log
     throw new DekuperError(
       "COMPONENT_FAILED",
       "The background supervisor has ended, but the run continues.",
@@ -140,13 +122,13 @@ export async function takeOver(context: CommandContext, ids: readonly Hex[]): Pr
 /** Starts a background supervisor for the results of runs that ended while this machine had none, as after a reboot. */
 export async function collectResults(context: CommandContext): Promise<void> {
   const dekuper = await context.dekuper();
-  const records = await findResultsToCollect(dekuper.account);
-  if (records.length === 0) return;
+  const owed = await dekuper.local.resultsToCollect();
+  if (owed.length === 0) return;
   await startSupervisor(
     context,
-    records.map(({ id }) => dekuper.handle(id)),
+    owed.map(({ id }) => dekuper.handle(id)),
   );
-  const names = formatPathList(records.map(({ name }) => name));
+  const names = formatPathList(owed.map(({ name }) => name));
   context.out.remark(`Downloading in the background what has finished meanwhile: ${names}.`);
 }
 
@@ -164,10 +146,10 @@ async function stopRunsAfterInterrupt(context: CommandContext, runs: readonly Ru
 
 /** Returns the runs that are this command's own: those that it has launched, or that no other process supervises. */
 async function ownRunsOf(context: CommandContext, runs: readonly RunHandle[]): Promise<RunHandle[]> {
-  const { account } = await context.dekuper();
+  const { local } = await context.dekuper();
   await Promise.all(runs.map((run) => run.release()));
   const isOwn = async ({ id, admission }: RunHandle): Promise<boolean> =>
-    admission.isNew || (await account.host.locks.supervisorOf(await account.load(id))) === undefined;
+    admission.isNew || (await local.supervisionOf(id)).holder === undefined;
   const verdicts = await Promise.all(runs.map(isOwn));
   return runs.filter((_, at) => verdicts[at]);
 }
@@ -208,9 +190,8 @@ export async function superviseInForeground<Result>(
   try {
     return await work(() => signal.addEventListener("abort", handOver, { once: true }));
   } catch (error) {
-    const { account } = await context.dekuper();
-    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
-    const open = runs.filter((_, at) => !records[at]?.isClosed);
+    const known = await Promise.all(runs.map((run) => run.local()));
+    const open = runs.filter((_, at) => !known[at]?.isFinished);
     if (!isInterrupted() || open.length === 0) throw error;
     progress.clear();
     out.note("");
@@ -224,11 +205,12 @@ export async function superviseInForeground<Result>(
     const typed = await name();
     if (stopped.length > 0) {
       out.tell(`${typed} is stopped${stopsOnExit ? "" : ", because its CI job was cancelled"}.`);
-      if (runs.length === 1 && records[0]?.run) out.note(`its files: ${out.typed(`dekuper fetch ${typed}`)}`);
+      if (runs.length === 1 && known[0]?.launched)
+        out.note(`its files: ${out.typed(`dekuper fetch ${typed}`)}`);
     } else {
-      const isManaged = records.every(({ controller }) => controller && !controller.goneAt);
-      const folder = runs.length === 1 && !isManaged ? records[0]?.folder : undefined;
-      const isWaiting = records.some(({ phase }) => phase === "waiting");
+      const isManaged = known.every(({ control }) => control !== "local");
+      const folder = runs.length === 1 && !isManaged ? known[0]?.folder : undefined;
+      const isWaiting = known.some(({ phase }) => phase === "waiting");
       out.tell(
         `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and launches when a provider is free" : ""}.`,
       );
@@ -257,11 +239,8 @@ export async function withBackgroundRetry<Result>(
   try {
     return await work();
   } catch (error) {
-    const { account } = await context.dekuper();
-    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
-    const open = runs.filter(
-      (_, at) => records[at]?.wishes.some(({ settledAt }) => settledAt === undefined) || records[at]?.pending,
-    );
+    const known = await Promise.all(runs.map((run) => run.local()));
+    const open = runs.filter((_, at) => known[at]?.hasOpenRequest || known[at]?.isOrdering);
     const isLeft =
       context.signal.reason instanceof Interrupt || (isDekuperError(error) && error.details.isRecorded);
     if (!isLeft || open.length === 0) throw error;

@@ -9,13 +9,11 @@ import type { RunOverview } from "@dekuper/client";
 import { requireNotSuperseded } from "@dekuper/client/internal/progress";
 import {
   describeWait,
-  findRunByNameOrId,
+  type LocalRun,
   NameOfGroup,
   type Namesake,
-  offlineOverviewOf,
   otherProjectOf,
 } from "@dekuper/client/internal/runs";
-import type { RunRecord } from "@dekuper/client/internal/storage";
 import { poll } from "@dekuper/client/internal/time";
 import { escapeControls } from "@dekuper/client/internal/trust";
 import { originHere } from "@dekuper/client/node/internal/storage";
@@ -43,8 +41,8 @@ export async function findRun(
 }
 
 /** Returns the folder of a run's project, for display, unless the user is in that project. */
-export function otherProjectFolderOf({ record }: Pick<RunOverview, "record">): string | undefined {
-  const folder = otherProjectOf(record, originHere());
+export function otherProjectFolderOf({ local }: Pick<RunOverview, "local">): string | undefined {
+  const folder = otherProjectOf(local, originHere());
   return folder && displayPath(folder);
 }
 
@@ -54,24 +52,24 @@ export function projectColumnFor(runs: readonly RunOverview[]): {
   cellOf(run: RunOverview): string[];
 } {
   const isShared = [...Map.groupBy(runs, ({ name }) => name).values()].some(([first, ...others]) =>
-    others.some(({ record }) => otherProjectOf(record, first?.record?.origin ?? {}) !== undefined),
+    others.some(({ local }) => otherProjectOf(local, first?.local?.origin ?? {}) !== undefined),
   );
   return {
     column: isShared ? [{ title: "PROJECT", spare: 0 }] : [],
-    cellOf: ({ record }) => (isShared ? [escapeControls(basename(record?.origin.project ?? "-"))] : []),
+    cellOf: ({ local }) => (isShared ? [escapeControls(basename(local?.origin.project ?? "-"))] : []),
   };
 }
 
 /** Says whose run a command has picked, if it is not this project's. For a trial, `name` can be that of its sweep. */
 export function remarkOnOtherProject(session: Session, run: RunOverview, name = run.name): void {
-  const folder = otherProjectOf(run.record, originHere());
+  const folder = otherProjectOf(run.local, originHere());
   if (folder !== undefined) session.remark?.(`${name} belongs to the project in ${folder}.`);
 }
 
 function lookUpRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
   const among = (called: readonly RunOverview[]): RunOverview | undefined => {
     const { startedIn: here = "" } = originHere();
-    const scores = called.map(({ record }) => folderMatchScore(record?.origin ?? {}, here));
+    const scores = called.map(({ local }) => folderMatchScore(local?.origin ?? {}, here));
     const best = called.filter((_, at) => scores[at] === Math.max(...scores));
     if (!best[1]?.isActive) return best[0];
     const lines = [
@@ -113,7 +111,7 @@ export async function findLaunchedRun(
   } catch (error) {
     const isLabDown =
       isDekuperError(error, "RPC_UNAVAILABLE") && (await context.findNetwork()).network.lab !== undefined;
-    const found = isLabDown ? await findInRecords(context, text) : undefined;
+    const found = isLabDown ? await findLocally(context, text) : undefined;
     if (found === undefined) throw error;
     context.progress.clear();
     context.out.warn(`The lab's chain is down. Using this machine's record of ${shortRunId(found.run)}.`);
@@ -121,22 +119,13 @@ export async function findLaunchedRun(
   }
 }
 
-/** Considers only active runs: a later run may have taken the machine of an ended one. */
-async function findInRecords(context: CommandContext, text: string): Promise<LaunchedRun | undefined> {
+async function findLocally(context: CommandContext, text: string): Promise<LaunchedRun | undefined> {
   const dekuper = await context.dekuper();
-  const { account } = dekuper;
-  const runs = (await account.records())
-    .map((record) => offlineOverviewOf(account.access(record.consumer).key, record, account.now()))
-    .filter(({ state }) => state === "running");
-  try {
-    const run = findRunByNameOrId(runs, text, undefined, originHere());
-    const { key, market, links } = account.access(run.consumer);
-    const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
-    return { run, session: { dekuper, key, market, links, token } };
-  } catch (error) {
-    if (isDekuperError(error, "NOT_FOUND")) return undefined;
-    throw error;
-  }
+  const run = await dekuper.local.findRunning(text);
+  if (run === undefined) return undefined;
+  const { key, market, links } = dekuper.account.access(run.consumer);
+  const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
+  return { run, session: { dekuper, key, market, links, token } };
 }
 
 async function findOnChain(
@@ -149,14 +138,14 @@ async function findOnChain(
   const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
   let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
   if (active.length > 0) remarkOnOtherProject(session, run);
-  const { record } = run;
+  const { local } = run;
   const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
-  if (waits && record !== undefined && !isOrdered()) {
+  if (waits && local !== undefined && !isOrdered()) {
     context.progress.step("waiting for a free provider");
-    const handle = session.dekuper.handle(record.id);
+    const handle = session.dekuper.handle(local.id);
     const look = async (): Promise<boolean> => {
       run = await handle.overview();
-      const { error } = run.record?.retries.hire ?? {};
+      const error = run.local?.wait.refusal;
       if (error && run.queue)
         context.progress.step("waiting for a free provider", describeWait(error, Date.now() / 1000));
       return isOrdered();
@@ -202,7 +191,7 @@ export const shortRunId = ({ id }: Pick<RunOverview, "id">): string => id.slice(
  * folder scores highest, then the folder it was started in. Elsewhere inside its project or repository, the deeper of two
  * enclosing folders scores higher.
  */
-export function folderMatchScore({ project, root, startedIn }: RunRecord["origin"], here: string): number {
+export function folderMatchScore({ project, root, startedIn }: LocalRun["origin"], here: string): number {
   if (project === here) return here.length + 2;
   if (startedIn === here) return here.length + 1;
   return [project, root].find((folder) => folder !== undefined && isInsideFolder(here, folder))?.length ?? 0;
@@ -220,11 +209,11 @@ function isInsideFolder(path: string, folder: string): boolean {
 
 /** Describes an active run in one line, so that the user can tell it apart from other runs with the same name. */
 export function describeActiveRun({ token }: Session, run: RunOverview): string {
-  const { project, startedIn } = run.record?.origin ?? {};
-  const folder = run.record?.foreign ? undefined : (project ?? startedIn);
+  const { project, startedIn } = run.local?.origin ?? {};
+  const folder = run.local?.isOwn ? (project ?? startedIn) : undefined;
   const path = folder && displayPath(folder);
   const from =
-    path === "." ? "this folder" : (path ?? (run.record?.run ? "this machine" : "another machine"));
+    path === "." ? "this folder" : (path ?? (run.local?.launched ? "this machine" : "another machine"));
   const whose = run.allowance === undefined ? "" : `, of ${run.allowance}`;
   const price = run.state === "running" ? `${formatMoney(run.ratePerHour, token)} an hour` : run.phase;
   return `${run.taskId.slice(0, 10)} since ${formatTime(run.startedAt)}, ${price}, from ${from}${whose}`;

@@ -10,12 +10,12 @@ import { shortRunId, withAllowancePrefix } from "./find-run.ts";
 import { formatRunState, runJson } from "./run-view.ts";
 
 /** Returns the name by which the other members reach a replica, such as `rollout-0`. */
-export const memberNameOf = ({ record, name }: Pick<RunOverview, "record" | "name">): string =>
-  record?.trial?.replica?.name ?? name;
+export const memberNameOf = ({ local, name }: Pick<RunOverview, "local" | "name">): string =>
+  local?.trial?.replica?.name ?? name;
 
 /** Returns the argument for a hint: the name of a replica's whole group, or any other run's id. */
 export const groupNameOrId = (run: RunOverview): string =>
-  run.record?.trial?.replica ? withAllowancePrefix(run, run.record.trial.sweep) : shortRunId(run);
+  run.local?.trial?.replica ? withAllowancePrefix(run, run.local.trial.sweep) : shortRunId(run);
 
 export function printMembers(out: Terminal, group: RunGroup, token: Token): void {
   printTable(
@@ -30,8 +30,8 @@ export function printMembers(out: Terminal, group: RunGroup, token: Token): void
     group.members.map(({ run, cost }) => [
       memberNameOf(run),
       run.end?.kind === "cancelled" ? "not used" : formatRunState(out, run),
-      run.record?.run ? formatProviderNames(run.record.run) : "-",
-      run.record?.run?.leases[0]?.gpu ?? "-",
+      run.local?.launched ? formatProviderNames(run.local.launched) : "-",
+      run.local?.launched?.leases[0]?.gpu ?? "-",
       formatMoney(cost, token),
     ]),
   );
@@ -52,6 +52,6 @@ export const membersJson = ({ members }: RunGroup) =>
   members.map(({ run }) => ({
     ...runJson(run),
     member: memberNameOf(run),
-    role: run.record?.trial?.replica?.role,
-    folder: run.record?.folder ?? null,
+    role: run.local?.trial?.replica?.role,
+    folder: run.local?.folder ?? null,
   }));

@@ -10,12 +10,12 @@ const SPEC_TIMEOUT_MS = 3_000;
 /** Describes the GPUs of each of a run's workers. For a run of another machine, it gets the task from the provider. */
 export async function rentedGpusOf(
   session: Session,
-  { record, leases, order, consumer }: RunOverview,
+  { local, leases, order, consumer }: RunOverview,
 ): Promise<{ readonly gpu: string | undefined; readonly workers: number }> {
   const [lease] = leases;
   const signal = AbortSignal.timeout(SPEC_TIMEOUT_MS);
   const spec =
-    record?.run?.spec ??
+    local?.launched?.spec ??
     (lease &&
       (await fetchSpec({ ...sessionForConsumer(session, consumer), lease, order, signal }).catch(
         () => undefined,
@@ -23,7 +23,7 @@ export async function rentedGpusOf(
   if (spec === undefined) return { gpu: undefined, workers: 1 };
   const sites = leases.map(async ({ node, ratePerHour }, site) => ({
     gpu:
-      record?.run?.leases[site]?.gpu ??
+      local?.launched?.leases[site]?.gpu ??
       (await lookUpGpus(session.market, spec.resources, { node, ratePerHour, workers: workersOfSite(spec) })),
   }));
   return { gpu: gpusOfOffers(await Promise.all(sites)), workers: spec.workers };

@@ -9,7 +9,10 @@ type RunOutcome = NonNullable<RunOverview["end"]>;
 
 /** A run as it appears in `--json` output. See docs/reference/json.md for the fields. */
 export interface RunJson
-  extends Omit<RunOverview, "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
+  extends Omit<
+    RunOverview,
+    "local" | "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"
+  > {
   readonly timeLimitAt: number | null;
   readonly end:
     | (Omit<RunOutcome, "error"> & { readonly error: NonNullable<RunOutcome["error"]> | null })
@@ -18,14 +21,22 @@ export interface RunJson
   readonly isDelivered: boolean;
 }
 
-export function runJson({ record, tasks: _, isListed: __, supervisor, end, ...run }: RunOverview): RunJson {
+export function runJson({
+  local,
+  record: ___,
+  tasks: _,
+  isListed: __,
+  supervisor,
+  end,
+  ...run
+}: RunOverview): RunJson {
   return {
     ...run,
     timeLimitAt: run.timeLimitAt ?? null,
     conditions: run.conditions.map(publicCondition),
     end: end ? { ...end, error: end.error ? { ...end.error, parts: undefined } : null } : null,
     supervisor: supervisor?.pid ?? null,
-    isDelivered: record?.isDelivered === true,
+    isDelivered: local?.download === "done",
   };
 }
 

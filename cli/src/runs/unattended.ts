@@ -1,17 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
+import { isUnattended } from "@dekuper/client/internal/runs";
 import { plural } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { shortRunId, withAllowancePrefix } from "./find-run.ts";
 
 const MAX_NAMED_RUNS = 3;
-
-/** Tells whether this machine should supervise an active run, but no process does. */
-export const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boolean =>
-  isActive &&
-  phase !== "warm" &&
-  supervisor === undefined &&
-  record !== undefined &&
-  record.foreign === undefined;
 
 /** Warns of the runs that wait for a provider and have no supervisor, as after a reboot. */
 export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): void {

@@ -1,10 +1,9 @@
-/** Gives `--resume` the machine of the run which it resumes, and the flags and arguments from the command line in that run's record. */
+/** Gives `--resume` the machine of the run which it resumes, and the flags and arguments from that run's command line. */
 
 import { existsSync } from "node:fs";
 import { basename, isAbsolute, join, normalize, relative, resolve } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { belongsToProject, isConcealed } from "@dekuper/client/internal/runs";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import { belongsToProject, isConcealed, type LocalRun } from "@dekuper/client/internal/runs";
 import { describeCommand } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
 import { originOf } from "@dekuper/client/node/internal/storage";
@@ -33,11 +32,11 @@ interface ResumeRequest {
 }
 
 interface ResumedRun {
-  readonly record?: RunRecord | undefined;
+  readonly local?: LocalRun | undefined;
   readonly run?: RunOverview;
 }
 
-/** Finds the run whose files `--resume` will take. Without a record, it is a run of the app or of another machine. */
+/** Finds the run whose files `--resume` will take. Without `local`, it is a run of the app or of another machine. */
 export async function findResumedRun(
   context: CommandContext,
   task: ResolvedTask,
@@ -46,45 +45,45 @@ export async function findResumedRun(
   const { resume, isSweep } = request;
   const dekuper = await context.dekuper();
   const origin = originOf(task.path);
-  const nameOf = ({ name, trial }: RunRecord) => (isSweep || trial?.replica ? trial?.sweep : name);
+  const nameOf = ({ name, trial }: LocalRun) => (isSweep || trial?.replica ? trial?.sweep : name);
   // The lead stands for a task with roles.
-  const ordered = (await dekuper.account.records()).filter(
-    (record) => record.run && !record.trial?.replica?.seat && belongsToProject(record, origin),
+  const ordered = (await dekuper.local.list()).filter(
+    (one) => one.launched && !one.trial?.replica?.seat && belongsToProject(one, origin),
   );
   const name = resume === true ? await resumedNameOf(task, ordered, request, nameOf) : resume;
-  const [newest, ...older] = ordered.filter((record) => name !== undefined && nameOf(record) === name);
+  const [newest, ...older] = ordered.filter((one) => name !== undefined && nameOf(one) === name);
   if (newest === undefined) {
     if (resume === true) return {};
     // The launch reports a run that does not exist.
     const run = await dekuper.find(resume).catch((error: unknown) => {
       if (!isDekuperError(error, "NOT_FOUND")) throw error;
     });
-    return run ? { run, record: run.record?.run && run.record } : {};
+    return run ? { run, local: run.local?.launched && run.local } : {};
   }
   // A newer run that saved nothing, such as a quick try on a small machine, is passed over along with its settings.
-  const settingsOf = ({ origin, run }: RunRecord) =>
-    JSON.stringify([origin.again, run?.spec.env, run?.spec.resources]);
+  const settingsOf = ({ origin, launched }: LocalRun) =>
+    JSON.stringify([origin.again, launched?.spec.env, launched?.spec.resources]);
   const isSettled =
     isSweep || request.isEarlier || older.every((one) => settingsOf(one) === settingsOf(newest));
   const saved = isSettled
     ? undefined
     : await dekuper.findRunWithSavedWork(newest.name, origin, context.signal);
-  return { record: saved?.record ?? newest };
+  return { local: saved?.local ?? newest };
 }
 
 /** Returns the task's own name, or the one that `--name` gave the last run of the same command line. */
 async function resumedNameOf(
   { path, file }: ResolvedTask,
-  records: readonly RunRecord[],
+  runs: readonly LocalRun[],
   { name, line, isSweep }: ResumeRequest,
-  nameOf: (record: RunRecord) => string | undefined,
+  nameOf: (run: LocalRun) => string | undefined,
 ): Promise<string | undefined> {
   if (name !== undefined) return slugify(name);
   // A file that lacks the earlier flags may not parse. Any other fault is reported when the task is loaded.
   const usual = (file ?? (await readTaskFile(path, { duration: "1h" }).catch(() => undefined)))?.name;
-  if (usual !== undefined && records.some((record) => nameOf(record) === usual)) return usual;
+  if (usual !== undefined && runs.some((run) => nameOf(run) === usual)) return usual;
   const argumentsIn = (text: string) => splitLine(text).rest.join(" ");
-  const last = records.find(
+  const last = runs.find(
     ({ trial, origin: { file, again } }) =>
       file === resolve(path) &&
       (trial !== undefined && !trial.replica) === (isSweep === true) &&
@@ -101,18 +100,20 @@ async function resumedNameOf(
 export async function settingsToKeep(
   context: CommandContext,
   task: ResolvedTask,
-  { record, run }: ResumedRun,
+  { local, run }: ResumedRun,
   typed: TaskFlags,
 ): Promise<TaskFlags> {
-  const isSameTask = basename(record?.origin.file ?? "") === basename(task.path);
+  const isSameTask = basename(local?.origin.file ?? "") === basename(task.path);
   const { file, inference } = task;
   if (file === undefined || inference === undefined)
-    return record && isSameTask ? flagsToKeep(record, typed, context.env) : {};
-  const { name, ...flags } = record ? flagsToKeep(record, typed, context.env) : {};
+    return local && isSameTask ? flagsToKeep(local, typed, context.env) : {};
+  const { name, ...flags } = local ? flagsToKeep(local, typed, context.env) : {};
   const kept = { ...flags, ...(name !== undefined && isSameTask && { name }) };
   const dekuper = await context.dekuper();
   const machine =
-    record?.task?.spec ?? record?.run?.spec ?? (run && (await dekuper.read(run, context.signal).note()));
+    local?.submitted?.spec ??
+    local?.launched?.spec ??
+    (run && (await dekuper.read(run, context.signal).note()));
   if (machine === undefined) return kept;
   // A script's task file remembers the GPUs of its last run, so a recorded command line need not name them.
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = machine.resources;
@@ -120,7 +121,7 @@ export async function settingsToKeep(
   const isSameGpu = now.count === gpus && now.model === gpuModel;
   const whole: TaskFlags = {
     ...(!isSameGpu && { gpu: gpuModel === "" ? `${gpus}` : `${gpus}x ${gpuModel}` }),
-    ...(record?.origin.again === undefined && {
+    ...(local?.origin.again === undefined && {
       cpu: `${vCpus}`,
       memory: `${memoryMiB}Mi`,
       storage: `${storageMiB}Mi`,
@@ -132,11 +133,8 @@ export async function settingsToKeep(
 }
 
 /** Returns the command of a resumed run, as it is shown. */
-export async function commandOfResumed(
-  context: CommandContext,
-  { record, run }: ResumedRun,
-): Promise<string> {
-  if (record?.run !== undefined) return describeCommand(record.run);
+export async function commandOfResumed(context: CommandContext, { local, run }: ResumedRun): Promise<string> {
+  if (local?.launched !== undefined) return describeCommand(local.launched);
   return (run && (await (await context.dekuper()).read(run, context.signal).note())?.command) ?? "";
 }
 
@@ -190,7 +188,7 @@ export function splitLine(line: string): { readonly options: string[]; readonly 
  * no secrets, so those come from `shell`. Throws `ENV_MISSING`.
  */
 export function flagsToKeep(
-  { origin, task }: Pick<RunRecord, "origin" | "task">,
+  { origin, submitted }: Pick<LocalRun, "origin" | "submitted">,
   typed: TaskFlags,
   shell: Shell,
   here: string = process.cwd(),
@@ -221,7 +219,7 @@ export function flagsToKeep(
         (flag === "--with" && /[./]/.test(value) && existsSync(resolve(startedIn, value)));
       if (key !== "env") return isPath ? rebased(value) : value;
       if (typed.env?.some((one) => one.split("=")[0] === value)) return [];
-      const stored = task?.spec.env[value];
+      const stored = submitted?.spec.env[value];
       if (stored !== undefined && !isConcealed([stored])) return `${value}=${stored}`;
       requireSecret(value, shell, flag);
       return value;

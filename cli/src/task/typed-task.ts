@@ -121,7 +121,7 @@ async function withResumedSettings(
     ? argumentsToKeep(
         script,
         await commandOfResumed(context, resumed),
-        resumed.record?.origin.again,
+        resumed.local?.origin.again,
         context.env,
       )
     : [];

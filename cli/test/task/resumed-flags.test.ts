@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RunRecord } from "../../../packages/client/src/run/record.ts";
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import { argumentsToKeep, flagsToKeep } from "../../src/task/resumed-flags.ts";
 import { formatRunCommand, type TaskCommandLineFlags } from "../../src/task/typed-task.ts";
 
-const recordOf = (flags: TaskCommandLineFlags, env: Record<string, string> = {}) =>
+const runWith = (flags: TaskCommandLineFlags, env: Record<string, string> = {}) =>
   ({
     origin: { startedIn: "/study", again: formatRunCommand(["train.py", "--storage", "x"], flags, false) },
-    task: { spec: { env } },
-  }) as RunRecord;
+    submitted: { spec: { env } },
+  }) as LocalRun;
 
 test("a resume keeps each typed setting that is not typed again, and no consent", () => {
   const kept = {
@@ -20,26 +20,26 @@ test("a resume keeps each typed setting that is not typed again, and no consent"
     setup: ["make -C ext"],
   };
   assert.deepEqual(
-    flagsToKeep(recordOf({ ...kept, memory: "1Gi", trust: "anyone" }), { memory: "2Gi" }, {}),
+    flagsToKeep(runWith({ ...kept, memory: "1Gi", trust: "anyone" }), { memory: "2Gi" }, {}),
     kept,
   );
 });
 
 test("a resume from another folder means the same inputs", () => {
-  assert.deepEqual(flagsToKeep(recordOf({ input: ["data", "hf://org/model"] }), {}, {}, "/study/src"), {
+  assert.deepEqual(flagsToKeep(runWith({ input: ["data", "hf://org/model"] }), {}, {}, "/study/src"), {
     input: ["./../data", "hf://org/model"],
   });
 });
 
 test("variables keep their values one by one, and secrets must be set again", () => {
-  const record = recordOf(
+  const run = runWith(
     { env: ["LR", "STEPS", "HF_TOKEN"] },
     { LR: "0.1", STEPS: "1", HF_TOKEN: "0x5ec2e7".padEnd(66, "0") },
   );
-  assert.deepEqual(flagsToKeep(record, { env: ["STEPS=2"] }, { LR: "9", HF_TOKEN: "new" }), {
+  assert.deepEqual(flagsToKeep(run, { env: ["STEPS=2"] }, { LR: "9", HF_TOKEN: "new" }), {
     env: ["LR=0.1", "HF_TOKEN"],
   });
-  assert.throws(() => flagsToKeep(record, {}, {}), { code: "ENV_MISSING", hint: /HF_TOKEN/ });
+  assert.throws(() => flagsToKeep(run, {}, {}), { code: "ENV_MISSING", hint: /HF_TOKEN/ });
 });
 
 test("a resume repeats the resumed run's arguments, with their secrets from the shell", () => {

@@ -66,7 +66,7 @@ export function RunCharts({ run, view, token }: Props) {
   // For the cost axis, spread the run's cost evenly over its steps. Count from the first step that a provider timed, or else
   // from the first point of this run's main metric.
   const own = view.figures.get(mainMetricName(view.figures) ?? "") ?? [];
-  const timed = [...(run.record?.run?.former ?? []).map(({ progress }) => progress), view.sites?.[0]];
+  const timed = [...(run.local?.launched?.former ?? []).map(({ progress }) => progress), view.sites?.[0]];
   const [first = 0, last = 0] = [
     timed.flatMap((one) => one?.attempts ?? []).find(({ steps }) => steps)?.steps?.first ?? own[0]?.step,
     own.at(-1)?.step,

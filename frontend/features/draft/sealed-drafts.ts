@@ -1,6 +1,6 @@
 import type { AccountSigner } from "@dekuper/client/internal/account";
 import { type SpendingKey, taskKeyOf } from "@dekuper/client/internal/account";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
 import { type Draft, sourceOf } from "./draft.ts";
 import { withPreselectionKnown } from "./preselection.ts";
@@ -85,7 +85,7 @@ export async function readEncryptedDraft(
  */
 export async function draftOfRun(
   access: AccountSigner,
-  { id, origin }: Pick<RunRecord, "id" | "origin">,
+  { id, origin }: Pick<LocalRun, "id" | "origin">,
 ): Promise<Draft | undefined> {
   const keys = [access, ...access.otherKeys].map(({ key }) => key);
   const draft = await (origin.draft === undefined

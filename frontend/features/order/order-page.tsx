@@ -1,4 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
+import { isAbandonedOrder } from "@dekuper/client/internal/runs";
 import { errorOf } from "@dekuper/client/internal/storage";
 import { formatCost } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
@@ -19,7 +20,7 @@ import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { describeOrder } from "../watch/order-progress.ts";
-import { idOf, isAbandonedOrder } from "../watch/run-states.ts";
+import { idOf } from "../watch/run-states.ts";
 import styles from "./order.module.css";
 import { ORDER_ID_PREFIX } from "./place-order.ts";
 
@@ -46,8 +47,8 @@ export function OrderPage({ id }: { id: string }) {
         If it has become a run, it is in your list.
       </Empty>
     );
-  const rate = run.record?.terms?.ratePerHour;
-  const price = token && rate ? `${formatCost(BigInt(rate), token)} an hour` : undefined;
+  const rate = run.local?.agreedRate;
+  const price = token && rate !== undefined ? `${formatCost(rate, token)} an hour` : undefined;
   return (
     <>
       <Title text={run.name} />
@@ -59,12 +60,12 @@ export function OrderPage({ id }: { id: string }) {
   );
 }
 
-function NotOrderedNotice({ run: { end, record } }: { run: RunOverview }) {
+function NotOrderedNotice({ run: { end, local } }: { run: RunOverview }) {
   const access = useSupervision()?.dekuper.account.access();
   const error = end?.error;
   const backToDraft = async (): Promise<void> => {
     // The form forgets which run to resume once it has placed the order.
-    const draft = access && record && (await draftOfRun(access, record));
+    const draft = access && local && (await draftOfRun(access, local));
     if (draft?.resume) await saveImportedDraft(draft);
     await Router.push("/submit");
   };
@@ -99,7 +100,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
       <div className="row spread">
         <p className="muted">
           {run.supervisor?.isController
-            ? run.record?.controller?.toldAt === undefined
+            ? run.local?.control !== "controller"
               ? "Keep this page open until the controller has started."
               : "You may close this page."
             : "Keep a page of this site open until it runs. Reloading is safe."}

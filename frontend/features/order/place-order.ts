@@ -87,7 +87,7 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
     signal,
   });
   await Promise.all(handles.map((handle) => handle.release()));
-  const { sweepId } = (await handles[0]?.record())?.trial ?? {};
+  const { sweepId } = (await handles[0]?.local())?.trial ?? {};
   if (trial) return kept.length > 0 ? `/runs?sweep=${sweepId}` : "/runs";
   return `/runs/${ORDER_ID_PREFIX}${handles[0]?.id}`;
 }

@@ -4,33 +4,30 @@ import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
-import { useMachines } from "../submit/use-draft.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
-import { hintFor, remedyFor } from "./remedies.ts";
+import { buttonFor, describeRemedy } from "./remedy-button.ts";
 import styles from "./run.module.css";
 import { useRerun, withFailureNote } from "./use-again.ts";
+import { useRemedy } from "./use-remedy.ts";
 
-/** How many final log lines of a failed run to show. More are searched for the cause, as torchrun appends its own report. */
+/** How many final log lines of a failed run to show. */
 const SHOWN_LOG_LINES = 8;
-const SEARCHED_LOG_LINES = 100;
 
 /** Buttons to rerun, edit or resume a finished run. For a failed run, it first shows the end of the log. */
-export function RerunActions({ run, view, spec, words }: RunSectionProps & { words: RunHeadline }) {
+export function RerunActions(props: RunSectionProps & { words: RunHeadline }) {
+  const { run, view, spec, words } = props;
   const { again, isBusy, error, dialogs } = useRerun(run, spec);
-  const machines = useMachines() ?? [];
   const watch = useRunViewStore(run);
-  const { log, status, sites, files, incidents, isSettled } = view;
+  const { log, status, sites, files } = view;
   const { hasFailed, title, text = title } = words;
   const failed = failedRank(status);
   useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
   const lines = hasFailed ? log.tail(failed, SHOWN_LOG_LINES) : "";
-  const isKnown = hasFailed && status && spec && (incidents || isSettled);
-  const searched = isKnown ? log.tail(failed, SEARCHED_LOG_LINES) : "";
-  const remedy = isKnown ? remedyFor(searched, status, spec, machines, incidents) : undefined;
-  const hint = isKnown ? hintFor(searched, status, spec, incidents) : undefined;
+  const remedy = useRemedy(props, hasFailed);
+  const cure = remedy && buttonFor(remedy);
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
   const hasSaved =
     files.length > 0 ||
@@ -49,9 +46,9 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
           {lines}
         </pre>
       )}
-      {hint && (
+      {remedy && (
         <p>
-          <InlineCode text={hint} />
+          <InlineCode text={describeRemedy(remedy)} />
         </p>
       )}
       {spec?.group ? (
@@ -60,8 +57,8 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
         </p>
       ) : (
         <div className="row">
-          {remedy && button(remedy.label, (draft) => withFailureNote(remedy.apply(draft), cause), true)}
-          {hasFailed && button("Fix and run again", (draft) => withFailureNote(draft, cause), !remedy)}
+          {cure && button(cure.label, (draft) => withFailureNote(cure.apply(draft), cause), true)}
+          {hasFailed && button("Fix and run again", (draft) => withFailureNote(draft, cause), !cure)}
           {button("Run again", undefined)}
           {!hasFailed && button("Change and run", (draft) => draft)}
           {hasSaved && !run.allowance && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}

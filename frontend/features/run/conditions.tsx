@@ -1,6 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeConditionAge } from "@dekuper/client/internal/runs";
-import { rotationWarningsOf, withCurrentTrust } from "@dekuper/client/internal/trust";
 import { skipToken } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button, LinkButton } from "../../ui/button.tsx";
@@ -24,11 +23,11 @@ interface ConditionProps extends Omit<RunSectionProps, "spec"> {
 
 /** Adds the providers that have lost trust to a run's recorded conditions. A kept machine has no supervisor to record them. */
 export function useConditions(run: RunOverview): Conditions {
-  const account = useSupervision()?.dekuper.account;
+  const dekuper = useSupervision()?.dekuper;
   const isWatched = useAccess(run) !== undefined && run.isActive;
   const read =
-    account && isWatched
-      ? async () => (await withCurrentTrust(account, { ...run, conditions: [] })).conditions
+    dekuper && isWatched
+      ? async () => (await dekuper.read({ ...run, conditions: [] }).withCurrentTrust()).conditions
       : skipToken;
   const key = ["lost trust", run.id, isWatched, run.leases.map(({ node }) => node), useUserTrust().user];
   const { data: current = [] } = usePolledQuery(key, read, 5_000, 60_000);
@@ -39,8 +38,8 @@ export function useConditions(run: RunOverview): Conditions {
 
 /** Names the secrets to rotate because of providers that the run has left. */
 export function useRotationWarnings(run: RunOverview): string[] {
-  const account = useSupervision()?.dekuper.account;
-  const read = account ? () => rotationWarningsOf(account, run) : skipToken;
+  const dekuper = useSupervision()?.dekuper;
+  const read = dekuper ? () => dekuper.read(run).rotationWarnings() : skipToken;
   const key = [
     "secrets to rotate",
     run.id,
@@ -107,7 +106,7 @@ function RemedyButton({ run, view, condition, onMove }: ConditionProps) {
     case "move":
       return (
         run.phase === "running" &&
-        run.record?.run && (
+        run.local?.launched && (
           <Button size="small" onClick={onMove}>
             Change provider
           </Button>

@@ -7,7 +7,7 @@ import styles from "./run.module.css";
 export function Goodput({ run, view }: Pick<RunSectionProps, "run" | "view">) {
   const now = useNow();
   const goodput = goodputOf({
-    run: run.record?.run ?? run,
+    run: run.local?.launched ?? run,
     tasks: run.tasks,
     statuses: view.sites ?? [view.status],
     now,

@@ -41,7 +41,7 @@ export function MoveButton({
   const consent = useSecretConsent();
   /** Cancels the move. Set only until the user has agreed to it. */
   const unconfirmed = useRef<AbortController>(undefined);
-  const leases = run.record?.run?.leases ?? [];
+  const leases = run.local?.launched?.leases ?? [];
   const isManaged = run.supervisor?.isController === true;
   const close = (): void => {
     unconfirmed.current?.abort();

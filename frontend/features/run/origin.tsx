@@ -1,10 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
+import { findResumedIn, findRunByOrder } from "@dekuper/client/internal/progress";
 import { describeTrial } from "@dekuper/client/internal/tasks";
 import { LEAD_SEAT, type RunNote } from "@dekuper/protocol";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";
-import { findRunByOrder, parentOf } from "../watch/lineage.ts";
 import styles from "./run.module.css";
 
 const RunLink = ({ run }: { run: RunOverview }) => (
@@ -17,7 +17,7 @@ const RunLink = ({ run }: { run: RunOverview }) => (
 export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | undefined }) {
   const { data: runs = [] } = useListedRuns();
   const { trial, first } = note ?? {};
-  const parent = parentOf(runs, run, note);
+  const parent = findResumedIn(runs, { run, note });
   // A run that changed providers has several orders, which appear as separate runs except on the machine that placed them.
   const beginning = first === run.taskId ? undefined : findRunByOrder(runs, first);
   if ((run.allowance ?? trial ?? parent ?? beginning) === undefined) return null;
@@ -31,7 +31,7 @@ export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | und
           <Link
             href={{
               pathname: "/runs",
-              query: { search: trial.sweep, sweep: (run.record?.trial ?? trial).sweepId },
+              query: { search: trial.sweep, sweep: (run.local?.trial ?? trial).sweepId },
             }}
           >
             {trial.sweep}

@@ -20,13 +20,13 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
  */
 async function draftForRerun(
   access: AccountSigner,
-  { id, taskId, record }: RunOverview,
+  { id, taskId, local }: RunOverview,
 ): Promise<Draft | undefined> {
-  const draft = await draftOfRun(access, record ?? { id: taskId, origin: {} });
+  const draft = await draftOfRun(access, local ?? { id: taskId, origin: {} });
   if (draft === undefined) return undefined;
-  const { env } = taskFileOf(draft, record?.trial?.position ?? record?.trial?.number);
+  const { env } = taskFileOf(draft, local?.trial?.position);
   return {
-    ...(record?.trial ? withFields(draft, { name: record.name, env }) : draft),
+    ...(local?.trial ? withFields(draft, { name: local.name, env }) : draft),
     sweep: undefined,
     resume: draft.resume && (id as Hex),
   };

@@ -24,7 +24,7 @@ async function readSpec(
 /** Returns a run's task spec, from this browser's record or else from its provider. */
 export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPending: boolean } {
   const access = useAccess(run);
-  const own = run.record?.run?.spec;
+  const own = run.local?.launched?.spec;
   const { data, isPending } = useQuery({
     queryKey: ["spec", run.taskId, access !== undefined],
     queryFn: access && own === undefined ? () => readSpec(access, run) : skipToken,

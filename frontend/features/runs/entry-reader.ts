@@ -83,7 +83,7 @@ export class RunDetailsLoader {
     const { access } = dekuper.read(run);
     const entry = await entryOf(id);
     const isSilent = run.leases.some(({ node }) => access.links.isSilent(node));
-    const mayAsk = !isSilent || run.record?.run !== undefined;
+    const mayAsk = !isSilent || run.local?.launched !== undefined;
     const note =
       wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await loadRunNote(dekuper, run)));
     if (wanted === "note") return !run.isActive || Boolean(note);

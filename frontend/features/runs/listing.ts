@@ -77,9 +77,9 @@ function sortByKey<Item>(
   return ranks.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
 }
 
-/** A record is newer than the note, because a repeated sweep can take over an earlier trial. */
+/** What this browser knows is newer than the note, because a repeated sweep can take over an earlier trial. */
 export const trialOf = (run: RunOverview, entries: RunListEntries) =>
-  run.record?.trial ?? entries.get(idOf(run))?.note?.trial;
+  run.local?.trial ?? entries.get(idOf(run))?.note?.trial;
 
 export function summarizeSweep(
   id: string,

@@ -248,7 +248,7 @@ function PendingOrders({ runs }: { runs: readonly RunOverview[] }) {
     Date.now() - run.end.at * 1000 < FAILED_ORDER_VISIBLE_MS;
   const shown = runs.filter((run) => run.tasks.length === 0 && (run.isActive || hasFailed(run)));
   return [
-    ...Map.groupBy(shown, ({ id, record, isActive }) => `${record?.trial?.sweepId ?? id} ${isActive}`),
+    ...Map.groupBy(shown, ({ id, local, isActive }) => `${local?.trial?.sweepId ?? id} ${isActive}`),
   ].map(([group, some]) => {
     const first = some[0] as RunOverview;
     return (

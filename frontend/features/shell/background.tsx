@@ -1,10 +1,10 @@
+import { isAbandonedOrder, needsSupervisor } from "@dekuper/client/internal/runs";
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
 import { useReplacedKeyMarks } from "../account/use-replaced-marks.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { isAbandonedOrder, needsSupervisor } from "../watch/run-states.ts";
 
 /** Runs on every page while the user is signed in. It supervises unfinished runs, and shows their events in the tab's title. */
 export function Background() {

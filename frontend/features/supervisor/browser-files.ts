@@ -1,6 +1,5 @@
 import type { Dekuper } from "@dekuper/client";
-import type { RunCopies } from "@dekuper/client/internal/results";
-import { filesInMemory, type Host } from "@dekuper/client/internal/storage";
+import { filesFromSources, type RunCopies } from "@dekuper/client/internal/results";
 import { layOutPicked } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";
@@ -8,42 +7,26 @@ import { loadDraft } from "../draft/load.ts";
 import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { withSecretsExtracted } from "../draft/secrets.ts";
 
-type Files = Host["files"];
-
-const doNothing = async (): Promise<void> => undefined;
-
 /**
  * The supervisor's file storage in a browser. A run's inputs come from its encrypted draft, which is retained for "Run
  * again". The files that the run saves are backed up by `copiesOf`.
  */
-export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
-  return {
-    ...filesInMemory(copiesOf),
-    saveInputs: doNothing,
-    dropInputs: doNothing,
-    loadInputs: async (record) => {
-      const written = await draftOfRun(account().access(), record);
-      if (written === undefined || record.task === undefined) return undefined;
+export const browserFiles = (copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]) =>
+  filesFromSources(copiesOf, {
+    inputsOf: async (run) => {
+      const written = await draftOfRun(account().access(), run);
+      if (written === undefined || run.submitted === undefined) return undefined;
       const draft = withSecretsExtracted(written);
-      const { env, remoteInputs = [], runInputs = [] } = record.task.spec;
+      const { env, remoteInputs = [], runInputs = [] } = run.submitted.spec;
       const elsewhere = [...remoteInputs, ...runInputs].map(({ to }) => to);
-      return layOutPicked(
-        { ...taskFileOf(draft, record.trial?.position ?? record.trial?.number), env },
-        allFilesOf(draft),
-        elsewhere,
-      );
+      return layOutPicked({ ...taskFileOf(draft, run.trial?.position), env }, allFilesOf(draft), elsewhere);
     },
-    formerTask: async (record, _, signal) => {
-      const { run, trial, consumer } = record;
+    taskOf: async (run, consumer, signal) => {
+      const { launched, trial } = run;
       const access = account().access(consumer);
-      const draft = await draftOfRun(access, record);
-      // Release 0.2.0 did not record the salt of the resumed run in an unfinished order, so that task cannot be rebuilt.
-      if (draft === undefined || (draft.resume !== undefined && run === undefined)) return undefined;
-      return loadDraft(access, draft, {
-        trial: trial?.position ?? trial?.number,
-        salt: run?.spec.salt,
-        signal,
-      });
+      const draft = await draftOfRun(access, run);
+      // An unfinished order that was stored without its task lacks the salt of the run that it resumes.
+      if (draft === undefined || (draft.resume !== undefined && launched === undefined)) return undefined;
+      return loadDraft(access, draft, { trial: trial?.position, salt: launched?.spec.salt, signal });
     },
-  };
-}
+  });

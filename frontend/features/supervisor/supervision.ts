@@ -72,7 +72,7 @@ export class Supervision {
       signerOf,
       store: browserChainLogStore(network.deployment),
     });
-    const isActive = async (id: Hex) => ((await store.load(id))?.phase ?? "ended") !== "ended";
+    const isActive = async (id: Hex) => ((await this.dekuper.local.find(id))?.phase ?? "ended") !== "ended";
     backups?.deleteExpired(isActive).catch(() => undefined); // the next page tries again
   }
 

@@ -1,16 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
-import { type Training, trainingOf } from "@dekuper/client/internal/progress";
+import { findResumedIn, type Training, trainingOf } from "@dekuper/client/internal/progress";
 import type { RunNote } from "@dekuper/protocol";
 import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { joinMetrics, type MetricCurves } from "../watch/figures.ts";
-import {
-  type EarlierMetrics,
-  loadEarlierMetrics,
-  loadRunNote,
-  loadTrainingRuns,
-  parentOf,
-} from "../watch/lineage.ts";
+import { type EarlierMetrics, loadEarlierMetrics, loadRunNote, loadTrainingRuns } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { useListedRuns } from "./run-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
@@ -37,7 +31,7 @@ export function useRunNote(run: RunOverview): RunNote | undefined {
 export function useTraining(run: RunOverview): Training | undefined {
   const dekuper = useSupervision()?.dekuper;
   const { data: all = [] } = useListedRuns();
-  const parent = parentOf(all, run, useRunNote(run));
+  const parent = findResumedIn(all, { run, note: useRunNote(run) });
   const { data } = useQuery({
     queryKey: ["training", idOf(run), parent && idOf(parent)],
     queryFn: dekuper && parent ? () => loadTrainingRuns(dekuper, all, run) : skipToken,

@@ -1,6 +1,5 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { describeStop, endKindOf, endRuleOf, isPreempted } from "@dekuper/client/internal/runs";
-import { stopRequestOf } from "@dekuper/client/internal/storage";
+import { describeStop, endKindOf, endRuleOf } from "@dekuper/client/internal/runs";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import { type EndSummary, isInstalling, type RunView } from "./run-view.ts";
@@ -17,7 +16,7 @@ export interface RunHeadline {
   readonly hasFailed: boolean;
 }
 
-type HeadlineInput = Pick<RunOverview, "state" | "phase" | "end" | "record" | "supervisor">;
+type HeadlineInput = Pick<RunOverview, "state" | "phase" | "end" | "local" | "supervisor">;
 
 const FINISHED_PHASES: readonly Phase[] = ["delivering", "warm", "ended"];
 
@@ -42,7 +41,7 @@ export function runHeadline(
   const { status, silentSince, doing, phase = run.phase } = view;
   const end = view.end ?? (FINISHED_PHASES.includes(phase) && run.end?.words ? run.end : undefined);
   if (end !== undefined) return endHeadline(end);
-  const { why: ended } = (run.record && stopRequestOf(run.record)) ?? {};
+  const ended = run.local?.stopReason;
   if (run.state === "stopped" && (ended !== undefined || phase === "ended")) {
     const words = `${describeStop(ended)} The provider has a day to hand over the files.`;
     return endHeadline({ kind: ended ? endKindOf({ ended }) : "stopped", words });
@@ -64,7 +63,7 @@ export function runHeadline(
   if (phase === "hiring") return live("Launching", "info", doing);
   if (phase === "moving")
     return live("Moving", "info", keepOpen(doing ?? "The run is moving to another provider."));
-  if (phase === "replacing" && isPreempted(run.record))
+  if (phase === "replacing" && run.local?.wait.isPreempted)
     return live("Preempted", "warning", keepOpen(doing ?? "It resumes when a provider is free."));
   if (phase === "replacing")
     return live(

@@ -6,7 +6,13 @@
 import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
 import { changesOf, mainMetricName, type RunReader } from "@dekuper/client/internal/progress";
 import { finalCheckpointOf, listingSink, type RunCopies } from "@dekuper/client/internal/results";
-import { describeMove, endKindOf, judgeEnd, MAX_FOLLOWED_LOGS } from "@dekuper/client/internal/runs";
+import {
+  describeMove,
+  endKindOf,
+  judgeEnd,
+  MAX_FOLLOWED_LOGS,
+  needsSupervisor,
+} from "@dekuper/client/internal/runs";
 import { isDekuperError, type Message, MIN_PRIVATE_WORK_BYTES, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { wordForApp } from "../../ui/describe-error.ts";
@@ -20,7 +26,7 @@ import { LogBuffer } from "./log-buffer.ts";
 import { showNotification } from "./notification.ts";
 import { describeProgress } from "./order-progress.ts";
 import { endHeadline } from "./run-headline.ts";
-import { idOf, needsSupervisor } from "./run-states.ts";
+import { idOf } from "./run-states.ts";
 import {
   type CachedResult,
   EMPTY_RUN_VIEW,
@@ -115,7 +121,7 @@ export class RunViewStore {
   }
 
   get #isRecipe(): boolean {
-    return this.run.record?.run?.spec.env.RECIPE !== undefined;
+    return this.run.local?.launched?.spec.env.RECIPE !== undefined;
   }
 
   /** A run on a kept machine counts as active only once a tab supervises it. */
@@ -178,9 +184,9 @@ export class RunViewStore {
   /** Makes this tab the run's supervisor, or an observer while the run has another supervisor. */
   async #supervise(): Promise<void> {
     const { dekuper, signal, newsListeners } = this.#tab;
-    const [{ name, record }, isLive] = [this.run, this.#isLive()];
+    const [{ name, local }, isLive] = [this.run, this.#isLive()];
     const handle = await dekuper.attach(this.run, { by: "app", signal });
-    if (record?.pending && !record.controller) addEventListener("beforeunload", this.#warnOnLeaving);
+    if (local?.isOrdering && local.control === "local") addEventListener("beforeunload", this.#warnOnLeaving);
     try {
       await this.#watch(handle.events());
     } finally {
@@ -196,8 +202,8 @@ export class RunViewStore {
     const over = new AbortController();
     const signal = AbortSignal.any([this.#signal, over.signal]);
     const copies = this.#tab.copiesOf(this.#id);
-    const { record } = this.run;
-    copies.isWanted = this.#isLive() && record !== undefined && !record.foreign && !record.controller;
+    const { local } = this.run;
+    copies.isWanted = this.#isLive() && local?.isOwn === true && local.control === "local";
     this.#files = copies.output.files;
     this.#sample(signal).catch(() => undefined); // sampling ends when the signal aborts
     try {

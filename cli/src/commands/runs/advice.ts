@@ -1,9 +1,10 @@
-/** Words the remedy for a failure in the caller's terms: a flag, a task file field or a Python argument. */
+/** Renders the SDK's remedy for a failure in the caller's terms: a flag, a task file field or a Python argument. */
 import { relative, resolve } from "node:path";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import type { NewSetting, Remedy } from "@dekuper/client/internal/remedies";
+import { plainText } from "@dekuper/protocol";
 import { hasFlag } from "../../base/command-line.ts";
 import { shellQuote } from "../../base/invocation.ts";
-import { describeSetting, SETTINGS, type Setting } from "../../output/caller-messages.ts";
+import { describeSetting, renderForCaller, SETTINGS, type Setting } from "../../output/caller-messages.ts";
 
 /** These are always advised as flags or arguments, because their values do not go into the field as they are. */
 const FLAG_SETTINGS = {
@@ -14,27 +15,6 @@ const FLAG_SETTINGS = {
 } as const;
 export const REMEDY_SETTINGS = { ...SETTINGS, ...FLAG_SETTINGS } as const;
 
-export interface NewSetting {
-  readonly name: keyof typeof REMEDY_SETTINGS;
-  readonly value: string;
-}
-
-/** Why a run failed, and what cures it. */
-export interface Remedy {
-  readonly cause: string;
-  /** What the user must do by hand first. */
-  readonly step?: string | undefined;
-  /** True if `step` alone is the cure, so that keeping the machine to debug would only cost money. */
-  readonly isStepEnough?: boolean | undefined;
-  /** A command to run on this machine first. */
-  readonly command?: string | undefined;
-  readonly setting?: NewSetting | undefined;
-  /** Further settings that go with `setting`. */
-  readonly more?: readonly NewSetting[] | undefined;
-  /** Shell code to run instead of the words after `--`. */
-  readonly script?: string | undefined;
-}
-
 /** How a run is repeated. */
 export interface Rerun {
   /** The `dekuper run` command. */
@@ -44,7 +24,8 @@ export interface Rerun {
   /** The task file, if there is one. */
   readonly file: string | undefined;
   readonly isPython: boolean;
-  readonly record: Pick<RunRecord, "origin" | "task" | "run" | "resumes" | "end">;
+  /** The folder to which the task file's paths are relative. */
+  readonly project: string | undefined;
 }
 
 /** Advice as the command reports it. The JSON keys are documented in docs/reference/json.md. */
@@ -58,12 +39,24 @@ export interface RenderedAdvice {
 
 const isField = (name: string): name is Setting => !Object.hasOwn(FLAG_SETTINGS, name);
 
-export function renderAdvice(
-  { cause, step, command, setting, more = [], script }: Remedy,
-  rerun: Rerun,
-): RenderedAdvice {
+/** Words what the user must do by hand. It names each setting as a flag or an argument, which the next command can take. */
+export function describeStep({ step, field }: Remedy, rerun: Rerun): string | undefined {
+  if (field !== undefined)
+    return `set \`${field.path}\` to ${field.value} in ${rerun.file ?? "the task file"}`;
+  return (
+    step &&
+    plainText(step, (mention) =>
+      mention.kind === "setting"
+        ? `\`${describeSetting(rerun, mention.name, ...mention.values)}\``
+        : renderForCaller({ isPython: rerun.isPython, flags: [], hasFile: true }, [mention]),
+    )
+  );
+}
+
+export function renderAdvice(remedy: Remedy, rerun: Rerun): RenderedAdvice {
+  const { cause, command, setting, more = [], script } = remedy;
   const changes = [
-    step,
+    describeStep(remedy, rerun),
     command && `run \`${command}\``,
     script && `use the command \`${script}\``,
     ...(setting ? [setting, ...more] : []).map(
@@ -80,13 +73,13 @@ export function renderAdvice(
 /** Says how to make the change in the task file, if that is where the setting comes from. */
 export function describeFileEdit(
   { name, value }: NewSetting,
-  { again, folder, file, isPython, record }: Rerun,
+  { again, folder, file, isPython, project }: Rerun,
 ): string | undefined {
   if (isPython || file === undefined || !isField(name) || hasFlag(again, SETTINGS[name].flag))
     return undefined;
   const { field } = SETTINGS[name];
   if (!("isList" in SETTINGS[name])) return `set \`${field}\` to ${value} in ${file}`;
-  const item = name === "inputs" ? relative(record.origin.project ?? ".", resolve(folder, value)) : value;
+  const item = name === "inputs" ? relative(project ?? ".", resolve(folder, value)) : value;
   return `add ${item.startsWith("*") ? JSON.stringify(item) : item} to \`${field}\` in ${file}`;
 }
 

@@ -61,10 +61,10 @@ export const list: Handler = async (context) => {
 
 /** `dekuper copies clear [RUN...]`: deletes this machine's copies of ended runs. */
 export const clear: Handler = async (context, texts) => {
-  const { copies: kept, account } = await context.dekuper();
+  const { copies: kept, local } = await context.dekuper();
   const copies = await kept.list();
   const sweeps = new Map(
-    (await account.records()).map(({ name, trial }) => [name, trial?.sweep] as const).toReversed(),
+    (await local.list()).map(({ name, trial }) => [name, trial?.sweep] as const).toReversed(),
   );
   const isMeant = (copy: LocalCopy, text: string) =>
     copy.name === text ||
@@ -107,7 +107,7 @@ export async function describeRetention(
 ): Promise<string | undefined> {
   const { copies } = await context.dekuper();
   // A result that has been paid for must not be hidden by a failure here. The next run tells the user instead.
-  const until = run.record && (await copies.announceRetention(run.record).catch(() => undefined));
+  const until = run.local && (await copies.announceRetention(run.local).catch(() => undefined));
   return until === undefined
     ? undefined
     : `checkpoint${until === null ? "" : ` until ${formatDay(until)}`}: \`dekuper fetch ${shortRunId(run)} --checkpoint\``;

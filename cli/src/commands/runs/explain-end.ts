@@ -3,11 +3,12 @@ import { existsSync, realpathSync } from "node:fs";
 import { relative } from "node:path";
 import type { EndKind, RunOverview } from "@dekuper/client";
 import type { LastError } from "@dekuper/client/internal/progress";
-import { findRunThatWrote, isConcealed } from "@dekuper/client/internal/runs";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import { type Failure, findRemedy } from "@dekuper/client/internal/remedies";
+import { isConcealed, type LocalRun } from "@dekuper/client/internal/runs";
 import { projectFiles } from "@dekuper/client/node";
+import { localCluesIn } from "@dekuper/client/node/internal/remedies";
 import { findPackageRemedy } from "@dekuper/project/packages";
-import { mapFlag } from "../../base/command-line.ts";
+import { hasFlag, mapFlag, plainCommandOf } from "../../base/command-line.ts";
 import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
@@ -15,11 +16,9 @@ import type { NextStep } from "../../output/terminal.ts";
 import { displayPath, shortRunId } from "../../runs/find-run.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
 import { runSecondsOf } from "../../runs/run-view.ts";
-import { type RenderedAdvice, type Rerun, renderAdvice } from "./advice.ts";
+import { REMEDY_SETTINGS, type RenderedAdvice, type Rerun, renderAdvice } from "./advice.ts";
 import { remedyForFailedResume } from "./failed-resume.ts";
 import { nextStepsOf } from "./next-steps.ts";
-import type { Failure } from "./remedies/failure.ts";
-import { findRemedy } from "./remedies/remedy.ts";
 
 /** A command that fails sooner, without a checkpoint or a step, has probably saved only its settings and logs. */
 const WORTH_RESUMING_SECONDS = 300;
@@ -44,33 +43,33 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
   const { token } = session;
   // Nobody may have seen the end of a run that can be resumed.
   const { kind = end.canResume ? "silent" : undefined } = end;
-  const { record, name, extendedSeconds, ratePerHour } = run;
+  const { local, name, extendedSeconds, ratePerHour } = run;
   const reader = session.dekuper.read(run, context.signal);
   const lastError = kind === "failed" ? await reader.lastError({ isLocalOnly: true }) : undefined;
   const error = lastError && describeError(lastError);
-  if (kind === undefined || record?.run === undefined || run.allowance !== undefined)
+  if (kind === undefined || local?.launched === undefined || run.allowance !== undefined)
     return { error, steps: [] };
 
-  const { spec } = record.run;
-  const rerun = rerunOf(context, record, end.again);
+  const { spec } = local.launched;
+  const rerun = rerunOf(context, local, end.again);
   const remedy = await findRemedy({
-    ...rerun,
-    ...lookupsFor(session, record, rerun),
+    ...typedFactsOf(rerun),
+    ...lookupsFor(context, session, run, local, rerun),
+    reusedMachine: local.launched.round === undefined ? undefined : local.launched.taskId,
     spec,
     token,
     isLab: session.market.network.lab !== undefined,
-    shell: context.env,
     advice: await reader.advice(kind, { isLocalOnly: true }),
     error: lastError,
-    incidents: ["failed", "succeeded", "incomplete"].includes(kind) ? (record.end?.incidents ?? []) : [],
+    incidents: ["failed", "succeeded", "incomplete"].includes(kind) ? (run.end?.incidents ?? []) : [],
   });
   const resumeRemedy =
-    remedy || record.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);
+    remedy || local.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);
   const isKept = run.warmUntil !== undefined;
   // `predict` and `export` have no `--keep`.
   const isFollowUp = /^dekuper (predict|export) /.test(rerun.again);
   const isKeepable =
-    !isFollowUp && (record.controller ?? record.trial ?? spec.checkpoints ?? spec.providers) === undefined;
+    !isFollowUp && (run.controller ?? local.trial ?? spec.checkpoints ?? spec.providers) === undefined;
   const resume =
     end.canResume && (kind !== "failed" || hasProgressed(run))
       ? await resumeCommandOf(session, run, rerun)
@@ -86,7 +85,7 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
       resume: resumeRemedy?.command ?? (staysOnMachine ? undefined : resume),
       machine: isKept ? "kept" : isKeepable ? "keepable" : "unkeepable",
       // The command repeats the budget as it was submitted, before any extension raised it.
-      budget: record.task?.budget && !record.controller ? BigInt(record.task.budget) : undefined,
+      budget: run.controller ? undefined : local.submitted?.budget,
     },
     remedy,
   );
@@ -100,40 +99,63 @@ function describeError({ message, isRecognized }: LastError): string {
   return isRecognized ? text : `The log ends with: ${text}`;
 }
 
-function rerunOf({ out }: CommandContext, record: RunRecord, typed: string | undefined): Rerun {
-  const { file: path, again, startedIn } = record.origin;
-  // Release 0.1.0 did not store the task file's path.
+function rerunOf({ out }: CommandContext, local: LocalRun, typed: string | undefined): Rerun {
+  const { file: path, again, startedIn, project } = local.origin;
+  // Some stored runs lack both the command line and the task file's path.
   const bare = `dekuper run ${path === undefined ? "FILE" : shellQuote(displayPath(path))}`;
   return {
-    again: typed ?? (again === undefined ? bare : withRecordedValues(again, record)),
+    again: typed ?? (again === undefined ? bare : withRecordedValues(again, local)),
     folder: (typed === undefined && again && startedIn) || realpathSync("."),
     file: path !== undefined && existsSync(path) ? displayPath(path) : undefined,
     isPython: out.caller.isPython,
-    record,
+    project,
   };
 }
 
 /** A recorded command has only the names of its `--env` flags. The values that are no secrets are in the run's spec. */
-function withRecordedValues(again: string, { run }: RunRecord): string {
+function withRecordedValues(again: string, { launched }: LocalRun): string {
   return mapFlag(again, "--env", (name) => {
-    const value = run?.spec.env[name];
+    const value = launched?.spec.env[name];
     return value === undefined || isConcealed([value]) ? name : shellQuote(`${name}=${value}`);
   });
 }
 
+/** Returns what the run's command line tells a search for a remedy. */
+export const typedFactsOf = ({
+  again,
+  file,
+  isPython,
+}: Rerun): Pick<Failure, "file" | "setupFlags" | "typedCommand" | "hadSetting"> => ({
+  file,
+  setupFlags: ["--with", "--extra", "--apt", "--setup"].filter((flag) => hasFlag(again, flag)),
+  typedCommand: isPython ? undefined : plainCommandOf(again).join(" "),
+  hadSetting: ({ name, value }) => hasFlag(again, REMEDY_SETTINGS[name].flag, value),
+});
+
 /** Advice is optional, so a lookup that fails must not hide a result that has been paid for. */
 function lookupsFor(
+  { env }: CommandContext,
   { market, dekuper }: Session,
-  record: RunRecord,
+  run: RunOverview,
+  { origin, submitted, resumes }: LocalRun,
   { folder }: Rerun,
-): Pick<Failure, "machines" | "findPackage" | "findWriter"> {
-  const { root } = record.origin;
+): Pick<Failure, "machines" | "findPackage" | "clues"> {
+  const { root } = origin;
   return {
     machines: async () =>
       (await market.allNodes().catch(() => [])).flatMap(
         ({ offer, isRetired }) => (!isRetired && offer?.machines) || [],
       ),
-    findWriter: (path) => findRunThatWrote(dekuper.account, record, path).catch(() => undefined),
+    clues: localCluesIn({
+      ...{ folder, origin, shell: env },
+      excludedPaths: submitted?.excludedPaths ?? [],
+      hasTrained: (resumes ?? run.end?.reached?.step) !== undefined,
+      findWriter: (path) =>
+        dekuper
+          .read(run)
+          .findWriter(path)
+          .catch(() => undefined),
+    }),
     findPackage: async (lack) => {
       const project =
         root === undefined ? undefined : { files: projectFiles(root), folder: relative(root, folder) };
@@ -144,9 +166,9 @@ function lookupsFor(
 }
 
 function hasProgressed(run: RunOverview): boolean {
-  const { saved, end, resumes } = run.record ?? {};
+  const { hasCheckpoint, end, resumes } = run.local ?? {};
   return (
-    saved?.hasCheckpoint === true ||
+    hasCheckpoint === true ||
     (end?.reached?.step ?? resumes) !== undefined ||
     runSecondsOf(run, Date.now() / 1000) >= WORTH_RESUMING_SECONDS
   );
@@ -156,15 +178,10 @@ function hasProgressed(run: RunOverview): boolean {
 async function resumeCommandOf(
   { dekuper }: Session,
   run: RunOverview,
-  { again, record }: Rerun,
+  { again, project }: Rerun,
 ): Promise<string> {
   // Each trial resumes from its own save.
   if (run.sweep !== undefined) return addResumeFlag(again);
-  const isNamesake = ({ name, origin }: Pick<RunRecord, "name" | "origin">): boolean =>
-    name === run.name && origin.project === record.origin.project;
-  const recent = await dekuper.account.recent((heads) =>
-    heads.filter((head) => head.taskId && isNamesake(head)).slice(0, 1),
-  );
-  const newest = recent.find((other) => other.run && isNamesake(other));
-  return addResumeFlag(again, newest?.id === run.record?.id || shortRunId(run));
+  const newest = await dekuper.local.newestOrdered(run.name, project);
+  return addResumeFlag(again, newest?.id === run.local?.id || shortRunId(run));
 }

@@ -44,7 +44,7 @@ const extendRun: Handler<{ isAgreed?: boolean }> = async (
   const run = await handle.overview();
   const { taskId, timeLimitAt } = run;
   const { more = extended?.more, shortfall = null } = proposed ?? {};
-  const { atMost } = proposed ?? { atMost: run.record?.run?.budget ?? run.atMost };
+  const { atMost } = proposed ?? { atMost: run.local?.budget ?? run.atMost };
   const typed = await unambiguousRunName(session, run);
   return {
     json: {

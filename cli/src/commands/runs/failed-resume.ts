@@ -1,7 +1,5 @@
 /** The advice for a run whose command failed as soon as it started with saved files, where `--resume` would fail again. */
 import type { RunOverview } from "@dekuper/client";
-import { findPreviousWork, hasFailedToResume } from "@dekuper/client/internal/runs";
-import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import { shortRunId } from "../../runs/find-run.ts";
 import { addResumeFlag } from "../../runs/plan/resume-messages.ts";
@@ -19,22 +17,18 @@ export async function remedyForFailedResume(
   run: RunOverview,
   again: string,
 ): Promise<ResumeRemedy | undefined> {
-  const { account } = await context.dekuper();
-  const { resumes, terms } = run.record ?? {};
-  const newest = terms?.isPrevious && resumes ? await account.host.store.load(resumes) : undefined;
-  const newestId = shortRunId(newest ? await account.overview(newest) : run);
+  const failed = await (await context.dekuper()).read(run, context.signal).failedResume();
+  if (failed === undefined) return undefined;
+  const newestId = shortRunId(failed.newest);
   const { isPython } = context.out.caller;
   const resumeOf = (id: string): string => (isPython ? `resume="${id}"` : `--resume ${id}`);
   const causeWith = (finding: string): string =>
     `The command failed right after it started with saved files. ${finding} ` +
     `If the error is in your code, fix it and use \`${resumeOf(newestId)}\`.`;
-  const deleted = (run.record?.end?.incidents ?? []).flatMap(
-    (one) => (one.kind === "not-run" && one.reason === "deleted-input" && one.path) || [],
-  );
-  if (deleted.length > 0)
+  if (failed.kind === "deleted-inputs")
     return {
       advice: {
-        cause: `The command needs ${new Intl.ListFormat("en").format(new Set(deleted))}, which it had deleted or moved before its restart. Its save is not the cause.`,
+        cause: `The command needs ${new Intl.ListFormat("en").format(failed.paths)}, which it had deleted or moved before its restart. Its save is not the cause.`,
         change: "make the command skip that step if the file is gone, or move the step into `setup`",
         setting: null,
       },
@@ -48,15 +42,10 @@ export async function remedyForFailedResume(
     },
     command: addResumeFlag(again, id, { previous: true }),
   });
-  try {
-    if (!(await hasFailedToResume(account, run, context.signal))) return undefined;
-    const found = await findPreviousWork(account, run, context.signal);
-    if (found)
-      return goBack(shortRunId(found.from), "Its last save may be damaged, but there is one before it.");
-  } catch (error) {
-    if (!isDekuperError(error)) throw error;
-    return goBack(shortRunId(run), `The search for an older save failed: ${error.message}`);
-  }
+  if (failed.kind === "previous-save")
+    return goBack(shortRunId(failed.from), "Its last save may be damaged, but there is one before it.");
+  if (failed.kind === "search-failed")
+    return goBack(shortRunId(run), `The search for an older save failed: ${failed.error.message}`);
   const cause = causeWith("Its last save may be damaged, and no older one was found.");
   return { advice: { cause, change: "start from the beginning", setting: null }, command: again };
 }

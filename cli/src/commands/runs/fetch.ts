@@ -9,7 +9,6 @@ import {
   type ResultSink,
 } from "@dekuper/client/internal/results";
 import {
-  bucketOf,
   describeEnd,
   formatPathList,
   incompleteResultError,
@@ -135,15 +134,10 @@ async function saveCheckpoint(
   to: string | undefined,
   previous: boolean,
 ): Promise<CommandResult> {
-  const { files: host } = session.dekuper.account.host;
-  const own = run.record?.run;
+  const { local } = run;
+  const isDelivered = local?.download === "done";
   const sink = await folderSink(to ?? `${resultName(run)}${previous ? "-previous" : ""}-checkpoint`);
-  const from = {
-    run: own ?? run,
-    checkpoints: run.record && host.checkpoints(run.record),
-    bucket: run.record && own && bucketOf(host, run.record),
-    previous,
-  };
+  const from = { ...session.dekuper.read(run).saveSources(), previous };
   context.progress.step("fetching the checkpoint");
   const fetching = () => fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
   const fetched = await fetching().catch(async (error: unknown) => {
@@ -154,13 +148,13 @@ async function saveCheckpoint(
   warnOfSparedFiles(context, sink);
   // A delivery leaves the last checkpoint here, so its provider need not confirm that.
   const older =
-    fetched.older?.last === "unconfirmed" && run.record?.isDelivered && run.end?.outcome === "Success"
+    fetched.older?.last === "unconfirmed" && isDelivered && run.end?.outcome === "Success"
       ? undefined
       : fetched.older;
-  if (!previous && older === undefined && run.record?.retries.deliver && !run.record.isDelivered)
-    await completeDelivery(context, session, run.record.id, digests);
+  if (!previous && older === undefined && local?.download === "failing")
+    await completeDelivery(context, session, local.id, digests);
   const path = join(sink.folder, "output");
-  const isFinalSkipped = own?.spec.skipsFinalCheckpoint === true && run.end?.kind === "succeeded";
+  const isFinalSkipped = local?.launched?.spec.skipsFinalCheckpoint === true && run.end?.kind === "succeeded";
   return {
     json: {
       path,
@@ -171,8 +165,7 @@ async function saveCheckpoint(
       ...(older && { older }),
     },
     // A lost provider has no last checkpoint, so the copy is all that its run has saved.
-    exitCode:
-      older?.last === "deleted" || (older && run.state === "completed" && !run.record?.isDelivered) ? 1 : 0,
+    exitCode: older?.last === "deleted" || (older && run.state === "completed" && !isDelivered) ? 1 : 0,
     print: (out) => {
       out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
       printSkipped(out, fetched);
@@ -193,16 +186,15 @@ function describeOlderCheckpoint({ last, takenAt, step }: NonNullable<FetchedChe
     : `This is ${copy}. The provider does not answer, and may have had a newer checkpoint.`;
 }
 
-/** Finishes a delivery that lacked only room for these checkpoints, which the user has saved elsewhere. */
+/** The checkpoint is saved either way, so a delivery that fails again is only a warning. */
 async function completeDelivery(
   context: CommandContext,
   { dekuper }: Session,
   id: Hex,
   exportedCheckpoints: readonly Digest[],
 ): Promise<void> {
-  await dekuper.account.update(id, (record) => ({ ...record, exportedCheckpoints }));
   const handle = await dekuper.open(id, { signal: context.signal });
-  await handle.fetch().catch((error: unknown) => {
+  await handle.completeDelivery(exportedCheckpoints).catch((error: unknown) => {
     if (!isDekuperError(error)) throw error;
     context.out.warn(`${error.message} ${error.hint}`);
   });
@@ -226,15 +218,15 @@ async function saveSnapshot(
   to: string | undefined,
   pick: keyof typeof SNAPSHOT_DOWNLOADS,
 ): Promise<CommandResult> {
-  const { record } = run;
+  const { run: known, checkpoints } = session.dekuper.read(run).saveSources();
   const { download, json, when } = SNAPSHOT_DOWNLOADS[pick];
   const sink = await folderSink(to ?? `${resultName(run)}-${pick}`);
   const doing = `fetching the ${pick} save`;
   context.progress.step(doing);
   const { step, output, checkpoint } = await download({
     ...session,
-    run: record?.run ?? run,
-    checkpoints: record && session.dekuper.account.host.files.checkpoints(record),
+    run: known,
+    checkpoints,
     sink,
     onProgress: (done, total) =>
       context.progress.step(doing, `${formatBytes(done)} of ${formatBytes(total)}`),

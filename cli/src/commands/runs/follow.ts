@@ -8,7 +8,6 @@ import {
   resultExitCode,
   totalWorkersOf,
 } from "@dekuper/client/internal/runs";
-import { rotationWarningsOf } from "@dekuper/client/internal/trust";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
@@ -43,12 +42,12 @@ export async function detachAndReport(
   const session = await context.session();
   const { pid, logFile } = await detach(context, [handle]);
   const run = await handle.overview();
-  const { id, name, taskId, phase, leases, record, queue } = run;
+  const { id, name, taskId, phase, leases, local, queue } = run;
   const typed = await unambiguousRunName(session, run);
-  const folder = record && (record.folder ?? session.dekuper.account.host.files.defaultFolder?.(record));
+  const folder = session.dekuper.read(run).destination();
   const at = {
     node: leases[0]?.node ?? null,
-    provider: record?.run ? formatProviderNames(record.run) : null,
+    provider: local?.launched ? formatProviderNames(local.launched) : null,
   };
   const isWaiting = leases.length === 0 && run.isActive;
   const notice =
@@ -57,8 +56,7 @@ export async function detachAndReport(
     json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, queue, ...told },
     print: (out) => {
       if (out.isQuiet) return;
-      if (queue && record?.retries.hire)
-        out.paragraph(describeWait(record.retries.hire.error, Date.now() / 1000));
+      if (queue && local?.wait.refusal) out.paragraph(describeWait(local.wait.refusal, Date.now() / 1000));
       const doing =
         leases.length === 0 && run.isActive ? "waits for a provider" : run.isActive ? "runs" : "ends";
       out.paragraph(
@@ -80,27 +78,21 @@ export async function followToEnd(
   { again, told }: { readonly again?: string; readonly told?: object | undefined } = {},
 ): Promise<CommandResult> {
   reporter.onOrdered = async () => {
-    const { name, run, foreign, pending } = await handle.record();
-    const { taskId } = run ?? foreign ?? {};
-    if (taskId === undefined || pending?.kind === "first") return;
-    reporter.workers = run ? totalWorkersOf(run) : await fetchWorkerCount(context, handle);
+    const { name, taskId, launched } = await handle.local();
+    if (taskId === undefined) return;
+    reporter.workers = launched ? totalWorkersOf(launched) : await fetchWorkerCount(context, handle);
     reporter.start({ name, taskId });
   };
   await reporter.onOrdered();
   const { run, end, delivery, canResume, group } = await handle.result();
   const session = await context.session();
   const { market, token } = session;
-  const { id, taskId, leases, ratePerHour, paid, warmUntil } = run;
+  const { id, taskId, leases, ratePerHour, paid, warmUntil, local } = run;
   const { cost } = group ?? run;
-  const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
   const name = await unambiguousRunName(session, run);
-  const { error, advice, steps } = await explainEnd(
-    context,
-    { ...run, record },
-    { kind: end.kind, canResume, again },
-  );
-  const rotations = await rotationWarningsOf(session.dekuper.account, run);
+  const { error, advice, steps } = await explainEnd(context, run, { kind: end.kind, canResume, again });
+  const rotations = await session.dekuper.read(run).rotationWarnings();
   context.progress.clear();
   if (delivery === undefined || context.out.json) for (const warning of rotations) context.out.warn(warning);
   if (delivery === undefined)
@@ -108,7 +100,7 @@ export async function followToEnd(
       "WRONG_STATE",
       end.kind === "disk-full" ? endMessage({ left: { reason: "task-disk-full" } }) : end.words,
       {
-        details: { taskId, node, folder: record.folder },
+        details: { taskId, node, folder: local?.folder },
         hint: [
           `${advice ? `${advice.cause} ` : ""}\`dekuper show ${name}\` says what was paid.${steps.length > 0 ? " Next:" : ""}`,
           ...steps.map((step) => (typeof step === "string" ? step : step.text)),
@@ -121,10 +113,10 @@ export async function followToEnd(
     Math.floor(Date.now() / 1000) + KEPT_FETCHED_SECONDS,
     delivery.statement.endedAt + KEPT_SECONDS,
   );
-  const own = record.run;
+  const own = local?.launched;
   const model = await tunedModelOf(delivery);
   const followUp = await followUpResultOf(delivery);
-  const retention = await describeRetention(context, { ...run, record });
+  const retention = await describeRetention(context, run);
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {

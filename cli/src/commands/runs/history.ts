@@ -20,9 +20,9 @@ export interface RunHistory {
 
 export function historyOf(run: RunOverview, statuses: readonly (RunStatus | undefined)[]): RunHistory {
   const { tasks } = run;
-  const record = run.record?.run;
-  const { former = [], leases = [] } = record ?? {};
-  const goodput = goodputOf({ run: record ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
+  const launched = run.local?.launched;
+  const { former = [], leases = [] } = launched ?? {};
+  const goodput = goodputOf({ run: launched ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
   const words = goodput && isWorthShowing(goodput) ? describeGoodput(goodput) : undefined;
   const moments = former.flatMap(({ site, provider, isMoved }, at) => {
     const next = former.slice(at + 1).find((lease) => lease.site === site) ?? leases[site];
@@ -38,7 +38,7 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
     fields: [
       ["goodput", words?.share],
       ["overhead", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
-      ["checkpoints", describeCheckpointBucket(record, statuses)],
+      ["checkpoints", describeCheckpointBucket(launched, statuses)],
     ],
   };
 }
@@ -52,7 +52,7 @@ function isWorthShowing({ seconds }: Goodput): boolean {
 }
 
 function describeCheckpointBucket(
-  record: Run | undefined,
+  launched: Run | undefined,
   statuses: readonly (RunStatus | undefined)[],
 ): string | undefined {
   const states = statuses.flatMap((status) => {
@@ -62,5 +62,5 @@ function describeCheckpointBucket(
       ? []
       : `${formatBytes(checkpoint.size)} of ${formatTime(checkpoint.takenAt)}`;
   });
-  return record?.spec.checkpoints && [record.spec.checkpoints, ...states].join("\n");
+  return launched?.spec.checkpoints && [launched.spec.checkpoints, ...states].join("\n");
 }

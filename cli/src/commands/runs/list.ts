@@ -1,4 +1,3 @@
-import { findUnfetchedResults } from "@dekuper/client/internal/results";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
@@ -17,7 +16,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
   const found = await dekuper.listSelected(isComplete ? undefined : { newest: SHOWN_RUNS + 1 });
   // JSON has `isDelivered`, so it needs the providers only for a result that may have come late.
   const asked = context.out.json ? found.filter(({ end }) => end?.kind === "silent") : found;
-  const unfetched = await findUnfetchedResults(dekuper.account, asked, context.signal);
+  const unfetched = await dekuper.findUnfetched(asked, context.signal);
   const unfetchedById = new Map(unfetched.map((one) => [one.run.id, one]));
   const runs = found
     .filter(({ isActive }, at) => isComplete || isActive || at < SHOWN_RUNS)

@@ -3,8 +3,8 @@
  * changed, or after a timeout. While a supervisor on this machine follows the run, that takes no RPC call.
  */
 
-import type { Dekuper, RunOverview } from "@dekuper/client";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import type { RunOverview } from "@dekuper/client";
+import { isFollowedLocally } from "@dekuper/client/internal/progress";
 import { poll } from "@dekuper/client/internal/time";
 import { tryParseJson } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
@@ -24,33 +24,12 @@ const MAX_REMOTE_READS = 20;
 export async function waitForChange(context: CommandContext, run: RunOverview): Promise<boolean> {
   const asked = tryParseJson<LongPoll>(context.env.DEKUPER_LONG_POLL ?? "");
   if (asked?.phase !== run.phase) return false;
-  const dekuper = await context.dekuper();
-  const { record, supervisor } = run;
-  const isLocal = record?.phase === run.phase && supervisor !== undefined && !supervisor.isController;
-  await poll(() => (isLocal ? hasChangedHere(dekuper, record) : hasChangedElsewhere(dekuper, run)), {
+  const reader = (await context.dekuper()).read(run);
+  const isLocal = isFollowedLocally(run);
+  await poll(() => reader.hasChanged(), {
     everyMs: 1000 * Math.max(asked.interval, isLocal ? 0 : asked.timeout / MAX_REMOTE_READS),
     forMs: 1000 * asked.timeout,
     signal: context.signal,
   });
   return true;
-}
-
-async function hasChangedHere({ account }: Dekuper, before: RunRecord): Promise<boolean> {
-  const record = await account.load(before.id);
-  return (
-    record.phase !== before.phase ||
-    record.conditions?.length !== before.conditions?.length ||
-    (await account.host.locks.supervisorOf(record)) === undefined
-  );
-}
-
-async function hasChangedElsewhere({ account }: Dekuper, before: RunOverview): Promise<boolean> {
-  const record = before.record && (await account.host.store.load(before.record.id));
-  if (record === undefined) return (await account.access().market.run(before.taskId)).state !== before.state;
-  const { phase, supervisor, conditions } = await account.overview(record);
-  return (
-    phase !== before.phase ||
-    conditions.length !== before.conditions.length ||
-    (supervisor === undefined) !== (before.supervisor === undefined)
-  );
 }

@@ -29,7 +29,7 @@ const moveRun: Handler<{ from?: string; to?: string; trust?: string }> = async (
     throw new DekuperError("WRONG_STATE", `${name} has ended.`, {
       hint: `\`dekuper show ${name}\` says how, and whether it can resume.`,
     });
-  const run = found.record?.run;
+  const run = found.local?.launched;
   if (run === undefined)
     throw found.leases.length === 0
       ? new DekuperError("WRONG_STATE", `${name} has no provider yet.`, {
@@ -89,13 +89,8 @@ const moveRun: Handler<{ from?: string; to?: string; trust?: string }> = async (
       patienceMs: FOREGROUND_RETRY_TIMEOUT_MS,
     }),
   ).catch(async (error: unknown) => {
-    const { pending, run: now } = await handle.record();
-    if (
-      context.signal.aborted &&
-      !isControlled &&
-      pending === undefined &&
-      now?.leases[site]?.node === old.node
-    ) {
+    const { isOrdering, launched: now } = await handle.local();
+    if (context.signal.aborted && !isControlled && !isOrdering && now?.leases[site]?.node === old.node) {
       context.progress.clear();
       const restart = stages.length > 0 ? " Its command starts again from what it has saved." : "";
       const isEnded = stages.length > 0 && (await handle.overview()).leases[site]?.state !== "running";
@@ -144,7 +139,8 @@ export const move = orGroup(moveRun, (context, group, _, options) => {
   const isMeant = (run: RunOverview): boolean =>
     isRunning(run) &&
     (from === undefined ||
-      run.record?.run?.leases.some(({ node, provider }) => refersToProvider(from, node, provider)) === true);
+      run.local?.launched?.leases.some(({ node, provider }) => refersToProvider(from, node, provider)) ===
+        true);
   const runs = requireMembers(
     group,
     isMeant,

@@ -52,7 +52,7 @@ export async function newShell(
       onSubmitted,
     }),
   ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
-  const { id, record } = await started.overview();
+  const { id, local } = await started.overview();
   const name = id.slice(0, 10);
   const runs = [started];
   return superviseInForeground(context, { runs, name: async () => name, stopsOnExit: true }, async () => {
@@ -82,7 +82,7 @@ export async function newShell(
     const own = session.dekuper.handle(started.id, { by: "command" });
     await withBackgroundRetry(context, [own], () => own.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }));
     progress.clear();
-    out.note(`The machine is returned. What you have saved comes to ${displayPath(record?.folder ?? ".")}.`);
+    out.note(`The machine is returned. What you have saved comes to ${displayPath(local?.folder ?? ".")}.`);
     return answer;
   });
 }

@@ -1,11 +1,13 @@
 /** Decides what `next:` says after a run. It never offers a command that would fail in the same way as a cure. */
 import type { EndKind } from "@dekuper/client";
 import type { TokenInfo } from "@dekuper/client/internal/account";
+import type { Remedy } from "@dekuper/client/internal/remedies";
+import { durationArgument } from "@dekuper/client/internal/time";
 import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { durationArgument, withFlag, withScript } from "../../base/command-line.ts";
+import { withFlag, withScript } from "../../base/command-line.ts";
 import type { NextStep } from "../../output/terminal.ts";
-import { describeFileEdit, REMEDY_SETTINGS, type Remedy, type Rerun } from "./advice.ts";
+import { describeFileEdit, describeStep, REMEDY_SETTINGS, type Rerun } from "./advice.ts";
 
 /** Long enough to look around and try a fix. */
 const DEBUG_KEEP_SECONDS = 900;
@@ -29,7 +31,8 @@ export interface EndedRun extends Rerun {
 
 export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep[] {
   const { kind, name, spec, machine } = run;
-  const { step, command, setting, more = [], script, isStepEnough } = remedy ?? {};
+  const step = remedy && describeStep(remedy, run);
+  const { command, setting, more = [], script, isStepEnough } = remedy ?? {};
   if (kind === "succeeded" && remedy === undefined) return machine === "kept" ? [run.again] : [];
   const isUncured =
     !isStepEnough && (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);

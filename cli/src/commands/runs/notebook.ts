@@ -39,7 +39,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   const { name } = wanted.file;
   const running = (await (await context.dekuper()).listSelected({})).find(
     (run) =>
-      run.state === "running" && run.isActive && run.name === name && run.record?.origin.project === project,
+      run.state === "running" && run.isActive && run.name === name && run.local?.origin.project === project,
   );
   const session = running
     ? sessionForConsumer(await context.session(), running.consumer)
@@ -78,7 +78,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
     .finally(() => ended.abort());
   progress.step("waiting for JupyterLab", `dekuper logs ${handle} shows the setup`);
   const url = `http://127.0.0.1:${forwarded.localPort}/lab?token=${token}`;
-  const folder = run.record?.folder;
+  const folder = run.local?.folder;
   const isOpen = await Promise.race([waitForJupyter(forwarded.localPort, signal), over]);
   progress.clear();
   if (isOpen) {

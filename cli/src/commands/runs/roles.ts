@@ -29,8 +29,8 @@ export async function followRoles(
 }
 
 async function reportReplica(replica: RunHandle, reporter: Reporter): Promise<void> {
-  const record = await replica.record();
-  const name = memberNameOf({ record, name: record.name });
+  const local = await replica.local();
+  const name = memberNameOf({ local, name: local.name });
   const say = (words: string, isWarning = false) =>
     reporter.show({ kind: "message", words: `${name}: ${words}`, isWarning });
   let lease: string | undefined;
@@ -38,13 +38,13 @@ async function reportReplica(replica: RunHandle, reporter: Reporter): Promise<vo
     if (event.kind === "message") await say(event.words, event.isWarning);
     if (event.kind === "notice" && WARNING_NOTICES.includes(event.notice)) await say(event.words, true);
     if (event.kind !== "phase") continue;
-    const { run, end } = await replica.record();
+    const { launched: run, end } = await replica.local();
     if (event.phase === "running" && run !== undefined && run.leases[0]?.taskId !== lease) {
       lease = run.leases[0]?.taskId;
       await say(`at ${formatProviderNames(run)}`);
     }
     if (event.phase === "delivering" && end !== undefined && endRuleOf(end.kind).isFailure)
-      await say(`${end.words}${run ? ` \`dekuper logs ${record.name}\` has its log.` : ""}`, true);
+      await say(`${end.words}${run ? ` \`dekuper logs ${local.name}\` has its log.` : ""}`, true);
   }
 }
 
@@ -61,13 +61,13 @@ export async function detachRoles(
     id,
     taskId,
     phase,
-    record,
+    local,
     sweep: name = "",
     leases,
     isActive,
     supervisor,
   } = await handle.overview();
-  const folder = record?.folder && dirname(record.folder);
+  const folder = local?.folder && dirname(local.folder);
   const isWaiting = isActive && leases.length === 0;
   const notice = isWaiting && !supervisor?.isController ? await stayOnNoticeOf(context, handle) : undefined;
   const listed = runs.map((run) => ({
@@ -107,16 +107,14 @@ export async function showRoles(context: CommandContext, group: RunGroup): Promi
   const session = await context.session();
   const { members, isActive, cost, outdated } = group;
   const { run: lead } = members[0] as RunGroup["members"][number];
-  const { end, record, timeLimitAt, phase } = lead;
-  const shares = members.map(
-    ({ run: { record } }) => record?.run?.budget ?? record?.task?.budget ?? record?.terms?.budget,
-  );
+  const { end, local, timeLimitAt, phase } = lead;
+  const shares = members.map(({ run }) => run.local?.budget);
   const budget = shares.reduce<bigint | null>(
-    (sum, share) => (sum === null || share === undefined ? null : sum + BigInt(share)),
+    (sum, share) => (sum === null || share === undefined ? null : sum + share),
     0n,
   );
-  const { error } = (phase === "waiting" && record?.retries.hire) || {};
-  const folder = record?.folder && dirname(record.folder);
+  const error = phase === "waiting" ? local?.wait.refusal : undefined;
+  const folder = local?.folder && dirname(local.folder);
   const name = groupName(group);
   return {
     json: {
@@ -144,7 +142,7 @@ export async function showRoles(context: CommandContext, group: RunGroup): Promi
       for (const run of runsOfGroup(group)) if (run.isActive) printConditions(out, run, memberNameOf(run));
       if (outdated.length > 0) out.warningParagraph("\nStill running from an earlier launch:");
       for (const run of outdated) out.paragraph(describeActiveRun(session, run));
-      const isOwed = members.some(({ run }) => run.state === "completed" && !run.record?.isDelivered);
+      const isOwed = members.some(({ run }) => run.state === "completed" && run.local?.download !== "done");
       out.next(
         ...failureStepsOf(group),
         `dekuper show ${lead.name}`,

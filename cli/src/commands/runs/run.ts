@@ -78,10 +78,10 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
       const { task, proposal } = started.admission;
       if (task !== undefined) await save();
-      const record = await started.record();
-      const known = task ?? record.run;
+      const local = await started.local();
+      const known = task ?? local.launched;
       const told = known && planSummaryJson(context.out.caller, known, proposal);
-      const hasRoles = record.trial?.replica !== undefined;
+      const hasRoles = local.trial?.replica !== undefined;
       if (flags.detach) return (hasRoles ? detachRoles : detachAndReport)(context, started, told);
       onFollowing();
       return (hasRoles ? followRoles : followToEnd)(context, started, reporter, {

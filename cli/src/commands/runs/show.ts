@@ -9,9 +9,8 @@ import {
   shortfallOfRunning,
 } from "@dekuper/client/internal/account";
 import { gpusOfOffers } from "@dekuper/client/internal/offers";
-import { describePace, type Pace, paceOf, readTraining } from "@dekuper/client/internal/progress";
+import { describePace, type Pace, paceOf } from "@dekuper/client/internal/progress";
 import {
-  describeAwaited,
   describeCondition,
   describeEnd,
   describeIncidents,
@@ -19,9 +18,8 @@ import {
   describeWait,
   describeWorkAtRisk,
   isEarlierSaveSuperseded,
-  isPreempted,
+  isUnattended,
 } from "@dekuper/client/internal/runs";
-import { withCurrentTrust } from "@dekuper/client/internal/trust";
 import {
   describeSnapshot,
   type EndReason,
@@ -48,7 +46,6 @@ import {
   unambiguousRunName,
 } from "../../runs/find-run.ts";
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
-import { isUnattended } from "../../runs/unattended.ts";
 import { describeController } from "../../task/managed.ts";
 import { providerNames } from "../account/provider-names.ts";
 import { explainEnd } from "./explain-end.ts";
@@ -69,17 +66,17 @@ const MAX_SHOWN_WORKERS = 32;
 const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (context, [text = ""], options) => {
   let listed = await findRun(await context.session(), text);
   if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
-  const run = await withCurrentTrust((await context.dekuper()).account, listed);
+  const run = await (await context.dekuper()).read(listed).withCurrentTrust();
   const session = sessionForConsumer(await context.session(), run.consumer);
   const { market, token } = session;
-  const { record, supervisor, timeLimitAt, extendedSeconds } = run;
+  const { local, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
   const reader = session.dekuper.read(run, context.signal);
   const [details, names, { lines: payments, isComplete }, training] = await Promise.all([
     reader.details(),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
-    readTraining(session.dekuper.account, run, context.signal),
+    reader.training(),
   ]);
   const { status, sites: statuses, endKind: kind, warmUntil, canResume } = details;
   const pace = paceOf({ run: details, statuses, now: Date.now() / 1000 });
@@ -109,7 +106,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
     ...timelineOf(run, payments, (line) => describeStatementLine(line, token, wording)),
     ...history.moments,
   ].sort((one, other) => one.time - other.time);
-  const folder = record?.folder;
+  const folder = local?.folder;
   const otherProject = otherProjectFolderOf(run);
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
@@ -122,7 +119,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
   ]);
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const needed = statuses.find(
-    (one, site) => one?.earlier && !isEarlierSaveSuperseded(record?.run ?? run, site, one),
+    (one, site) => one?.earlier && !isEarlierSaveSuperseded(local?.launched ?? run, site, one),
   )?.earlier;
   return {
     json: {
@@ -151,7 +148,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
       canResume,
       advice: advice ?? null,
       ...(run.end?.incidents && { incidents: run.end.incidents }),
-      project: record?.origin.project ?? null,
+      project: local?.origin.project ?? null,
       training: trainingJson(training),
     },
     print: (out) => {
@@ -176,8 +173,8 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
             run.leases.length === 1 ? name : `${name}: ${describeWorkerRange(run, site, status)}`,
           ] as const;
         }),
-        ["gpu", gpusOfOffers(record?.run?.leases ?? [])],
-        ...connectionFields(statuses, names, record?.run?.spec.group),
+        ["gpu", gpusOfOffers(local?.launched?.leases ?? [])],
+        ...connectionFields(statuses, names, local?.launched?.spec.group),
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
@@ -217,7 +214,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (conte
         ["controller", describeController(run, controllerAt?.offer?.name, token)],
         ["supervisor log", out.isVerbose ? supervisor?.logFile?.replace(homedir(), "~") : undefined],
         [
-          record?.isDelivered ? "result" : "files so far",
+          local?.download === "done" ? "result" : "files so far",
           folder && existsSync(folder) ? displayPath(folder) : undefined,
         ],
       ]);
@@ -345,12 +342,12 @@ function describeStateDetail(
   status: RunStatus | undefined,
   ended: EndReason | undefined,
 ): string {
-  const { end, phase, record } = run;
+  const { end, phase, local } = run;
   if (phase === "waiting" || phase === "replacing") {
-    const [last] = Object.values(record?.retries ?? {}).filter(({ againAt }) => againAt !== undefined);
-    const why = last && `. ${describeWait(last.error, Date.now() / 1000)}`;
-    if (isPreempted(record)) return ` a provider that preempted the run${why ?? ""}`;
-    return `${phase === "waiting" ? ` for ${describeAwaited(record)}` : " a provider"}${why ?? ""}`;
+    const { refusal, isPreempted, awaited = "a free provider" } = local?.wait ?? {};
+    const why = refusal ? `. ${describeWait(refusal, Date.now() / 1000)}` : "";
+    if (isPreempted) return ` a provider that preempted the run${why}`;
+    return `${phase === "waiting" ? ` for ${awaited}` : " a provider"}${why}`;
   }
   // The description of an ordinary stop would only repeat the state.
   if (phase === "ended" && end?.kind === "stopped" && ended?.by === "command" && status?.left === undefined)
@@ -378,7 +375,7 @@ function extendCommandFor(out: Terminal, pace: Pace | undefined, name: string): 
 
 function suggestedCommandsFor(run: RunOverview, name: string): string[] {
   if (run.isActive) return [isUnattended(run) ? `dekuper attach ${name}` : `dekuper logs ${name} -f`];
-  if (run.state === "completed" && !run.record?.isDelivered) return [`dekuper fetch ${name}`];
+  if (run.state === "completed" && run.local?.download !== "done") return [`dekuper fetch ${name}`];
   return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }
 

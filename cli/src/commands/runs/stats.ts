@@ -44,7 +44,7 @@ const runStats: Handler<Options> = async (context, [text = ""], { worker, isOnce
   const workers = await session.dekuper.read(run, signal).workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
   const waitMs = Math.max(POLL_INTERVAL_MS, (ranks.length / MAX_REQUESTS_PER_SECOND) * 1000);
-  const resources = run.record?.run?.spec.resources;
+  const resources = run.local?.launched?.spec.resources;
   const places = ranks.map((rank) => ({ ...locateWorker(run, rank, workers), worker: rank }));
   await Promise.all(run.leases.map((lease) => waitForWorkersToStart(context, session, lease)));
   let rows = await sampleUsage(session, places, [], signal);

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { findUnfetchedResults, type UnfetchedResult } from "@dekuper/client/internal/results";
+import type { UnfetchedResult } from "@dekuper/client/internal/results";
 import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { isInstalled } from "../../base/optional-packages.ts";
@@ -90,7 +90,7 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
       ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
     );
     const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));
-    const unfetched = await findUnfetchedResults(session.dekuper.account, listed, context.signal);
+    const unfetched = await session.dekuper.findUnfetched(listed, context.signal);
     return { runs: await Promise.all(runs), unfetched, token: session.token };
   } catch (problem) {
     if (!isDekuperError(problem) || context.signal.aborted) throw problem;

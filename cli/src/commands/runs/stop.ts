@@ -1,9 +1,11 @@
 import type { RunGroup, RunHandle, RunOverview } from "@dekuper/client";
 import { stopRun } from "@dekuper/client";
-import { describeIncidents, preferProject } from "@dekuper/client/internal/runs";
-import { type RunRecord, stopRequestOf } from "@dekuper/client/internal/storage";
-import { rotationWarningsOf } from "@dekuper/client/internal/trust";
-import { originHere } from "@dekuper/client/node/internal/storage";
+import {
+  activeNamesakesOf,
+  describeIncidents,
+  type LocalRun,
+  mayCostMore,
+} from "@dekuper/client/internal/runs";
 import { DekuperError, endedBecause, isDekuperError, LEAD_SEAT } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
@@ -39,9 +41,9 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { session, runs, early } = await allowances
     .deferringRefunds(() => findRunsToStop(context, texts, flags))
     .catch(async (error: unknown) => {
-      // If the chain is unreachable, still try to stop the runs that this machine's records identify.
+      // If the chain is unreachable, still try to stop the runs that this machine knows.
       const known = isDekuperError(error, "RPC_UNAVAILABLE")
-        ? await matchLocalRecords(context, texts, all)
+        ? await findUnfinishedRuns(context, texts, all)
         : [];
       await stopAll(context, await runHandlesOf(context, known), { now, patienceMs: 0 });
       throw error;
@@ -56,14 +58,13 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const handles = await Promise.all(stopping.map((run) => attachOrStopDirectly(context, session, run, now)));
   await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
   const listed = await session.dekuper.account.listAll({
-    texts: [...runs.map(({ record, taskId }) => record?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
+    texts: [...runs.map(({ local, taskId }) => local?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
   });
   const after = runs.map(
-    (run) =>
-      listed.find(({ id, record }) => id === run.id || (record && record.id === run.record?.id)) ?? run,
+    (run) => listed.find(({ id, local }) => id === run.id || (local && local.id === run.local?.id)) ?? run,
   );
   context.progress.clear();
-  const rotations = await Promise.all(after.map((run) => rotationWarningsOf(session.dekuper.account, run)));
+  const rotations = await Promise.all(after.map((run) => session.dekuper.read(run).rotationWarnings()));
   for (const warning of new Set(rotations.flat())) context.out.warn(warning);
   const stopped = after.filter((_, at) => !isOver(runs[at] as RunOverview));
   // After `--now`, the commands are still ending.
@@ -103,13 +104,6 @@ async function reportLostSave(context: CommandContext, run: RunOverview): Promis
   return killed.length > 0 ? 1 : 0;
 }
 
-/** A run whose controller is gone may look ended here, while the machine that started it searches for a provider. */
-const mayCostMore = ({ isActive, controller, record }: RunOverview): boolean =>
-  isActive ||
-  (controller?.isGone === true &&
-    record !== undefined &&
-    (record.task ?? record.end?.outcome ?? stopRequestOf(record)) === undefined);
-
 const hasActiveAllowanceRuns = (listed: readonly RunOverview[]): boolean =>
   listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
 
@@ -125,7 +119,7 @@ function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boole
 
 function describeRestOfGroup(member: RunOverview): string {
   const name = groupNameOrId(member);
-  return member.record?.trial?.replica?.seat === LEAD_SEAT
+  return member.local?.trial?.replica?.seat === LEAD_SEAT
     ? `It was the lead, so the other members of ${name} end too.`
     : `The other members continue without it. \`dekuper stop ${name}\` stops them.`;
 }
@@ -148,21 +142,18 @@ async function reportStoppedRun(
 ): Promise<CommandResult> {
   const session = await context.session();
   const { steps } = context.out.json ? { steps: [] } : await resumeStepsOf(context, run);
-  const others = preferProject(
-    listed.filter(({ name }) => name === run.name),
-    run.record?.origin,
-  ).filter(({ id, isActive }) => isActive && id !== run.id);
+  const others = activeNamesakesOf(run, listed);
   const handle = await unambiguousRunName(session, run, listed);
   return {
     json: stoppedRunJson(run),
     print: (out) => {
       out.paragraph(describeStoppedRun(session, run, wasOver));
-      if (!wasOver && run.record?.trial?.replica) out.paragraph(describeRestOfGroup(run));
+      if (!wasOver && run.local?.trial?.replica) out.paragraph(describeRestOfGroup(run));
       if (others.length > 0) out.warningParagraph("Still running under this name:");
       for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(
         ...steps,
-        run.state === "left" || run.record?.isDelivered
+        run.state === "left" || run.local?.download === "done"
           ? `dekuper show ${handle}`
           : `dekuper fetch ${handle}`,
       );
@@ -186,7 +177,7 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
   // With the 0.1.0 contracts, finding a run means scanning event logs, which can take a long time.
   const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
   const [known, other] = isSlow
-    ? await filterStillBilled(session, await matchLocalRecords(context, texts, false))
+    ? await filterStillBilled(session, await findUnfinishedRuns(context, texts, false))
     : [];
   if (known !== undefined && other === undefined) {
     await stopAll(context, await runHandlesOf(context, [known]), {
@@ -217,54 +208,31 @@ function runsToStop(group: RunGroup): RunOverview[] {
   return runs.some(mayCostMore) ? runs.filter(mayCostMore) : runs;
 }
 
-/** Returns the local records of the unfinished runs that the arguments identify unambiguously. */
-async function matchLocalRecords(
+/** Returns the runs that the arguments identify without the chain. */
+async function findUnfinishedRuns(
   context: CommandContext,
   texts: readonly string[],
   all: boolean,
-): Promise<RunRecord[]> {
-  const { account } = await context.dekuper();
-  const here = originHere();
-  const records = await account.recent((heads) =>
-    texts.flatMap((text) =>
-      [text, `${text}-1`].flatMap(
-        (wanted) => heads.find(({ name, origin }) => name === wanted && origin.root === here.root) ?? [],
-      ),
-    ),
-  );
-  const open = records.filter(({ phase }) => phase !== "ended");
-  if (texts.length === 0) return all || open.length === 1 ? open : [];
-  return texts.flatMap((text) => {
-    const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());
-    const trials = records.flatMap((record) => (record.trial?.sweep === text ? { record } : []));
-    const byId = [
-      ...open.filter(({ id, run }) => isId(id) || isId(run?.taskId)),
-      ...preferProject(trials, here).flatMap(({ record }) => (open.includes(record) ? record : [])),
-    ];
-    // If this project's run has ended, its name still does not mean another project's.
-    const named = records.flatMap((record) => (record.name === text ? { record } : []));
-    const called = preferProject(named, here).flatMap(({ record }) => (open.includes(record) ? record : []));
-    const own =
-      called.length === 1 ? called : called.filter(({ origin }) => origin.project === here.startedIn);
-    return own.length === 1 ? own : byId;
-  });
+): Promise<LocalRun[]> {
+  const found = await (await context.dekuper()).local.findUnfinished(texts);
+  return texts.length > 0 || all || found.length === 1 ? found : [];
 }
 
-async function filterStillBilled({ market }: Session, records: readonly RunRecord[]): Promise<RunRecord[]> {
+async function filterStillBilled({ market }: Session, runs: readonly LocalRun[]): Promise<LocalRun[]> {
   const { timestamp } = await market.head();
   const leases = await Promise.all(
-    records.map(({ run }) =>
-      Promise.all(run?.leases.map(({ taskId, index }) => market.lease(taskId, index)) ?? []),
+    runs.map(({ launched }) =>
+      Promise.all(launched?.leases.map(({ taskId, index }) => market.lease(taskId, index)) ?? []),
     ),
   );
-  return records.filter((_, at) => leases[at]?.some((lease) => (lease?.endsAt ?? 0) > timestamp));
+  return runs.filter((_, at) => leases[at]?.some((lease) => (lease?.endsAt ?? 0) > timestamp));
 }
 
 const runHandleOptions = ({ signal }: CommandContext) => ({ by: "command", signal });
 
-async function runHandlesOf(context: CommandContext, records: readonly RunRecord[]): Promise<RunHandle[]> {
+async function runHandlesOf(context: CommandContext, runs: readonly LocalRun[]): Promise<RunHandle[]> {
   const dekuper = await context.dekuper();
-  return records.map(({ id }) => dekuper.handle(id, runHandleOptions(context)));
+  return runs.map(({ id }) => dekuper.handle(id, runHandleOptions(context)));
 }
 
 /**
@@ -286,7 +254,7 @@ async function attachOrStopDirectly(
         event.kind === "activity" &&
         context.progress.step(`${runNameOrId(run)}: ${event.doing}`),
     });
-    await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
+    await session.dekuper.local.requireWritable(handle.id);
     return [handle];
   } catch {
     const why = endedBecause("requested", "command");

@@ -1,4 +1,4 @@
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
@@ -10,13 +10,14 @@ export async function supervisorLog(
   text: string,
   tail: number,
 ): Promise<CommandResult> {
-  const record = await findRecord(context, text);
-  if (record?.log === undefined)
+  const run = await findLocalRun(context, text);
+  const log = run && (await (await context.dekuper()).local.supervisorLogOf(run.id));
+  if (run === undefined || log === undefined)
     throw new DekuperError("NOT_FOUND", "This machine has no supervisor's log of the run.", {
-      hint: "Ask the machine that launched it. Releases up to 0.4.0 keep no such log.",
+      hint: "Ask the machine that launched it.",
     });
-  const { name, log } = record;
-  const taskId = record.run?.taskId ?? record.id;
+  const { name } = run;
+  const taskId = run.launched?.taskId ?? run.id;
   const entries = log.slice(Math.max(0, log.length - tail));
   return {
     json: { taskId, name, entries },
@@ -27,21 +28,21 @@ export async function supervisorLog(
   };
 }
 
-/** Falls back on this machine's records, because the log must be readable while the RPC is down. */
-async function findRecord(context: CommandContext, text: string): Promise<RunRecord | undefined> {
+/** Falls back on what this machine knows, because the log must be readable while the RPC is down. */
+async function findLocalRun(context: CommandContext, text: string): Promise<LocalRun | undefined> {
   try {
-    return (await findRun(await context.session(), text)).record;
+    return (await findRun(await context.session(), text)).local;
   } catch (error) {
     if (!isDekuperError(error, "RPC_UNAVAILABLE")) throw error;
-    const isMeant = ({ id, name, run }: RunRecord): boolean =>
+    const isMeant = ({ id, name, launched }: LocalRun): boolean =>
       text === "" ||
       name === text ||
-      (text.startsWith("0x") && [id, ...(run?.orders ?? [])].some((one) => one.startsWith(text)));
-    const record = (await (await context.dekuper()).account.records()).find(isMeant);
-    if (record === undefined) throw error;
+      (text.startsWith("0x") && [id, ...(launched?.orders ?? [])].some((one) => one.startsWith(text)));
+    const run = (await (await context.dekuper()).local.list()).find(isMeant);
+    if (run === undefined) throw error;
     context.out.warn(
-      `The chain does not answer. This is the newest matching run on this machine, ${record.id.slice(0, 10)}.`,
+      `The chain does not answer. This is the newest matching run on this machine, ${run.id.slice(0, 10)}.`,
     );
-    return record;
+    return run;
   }
 }

@@ -37,8 +37,7 @@ export const groupLogs: GroupHandler<LogsOptions> = async (context, group, _, op
   const readOne = async (listed: (typeof runs)[number]) => {
     let run = listed;
     const isOrdered = async (): Promise<boolean> => {
-      if (run.leases.length === 0 && run.record)
-        run = await dekuper.account.overview(await dekuper.account.load(run.record.id));
+      if (run.leases.length === 0 && run.local) run = await dekuper.handle(run.local.id).overview();
       return run.leases.length > 0 || !run.isActive;
     };
     await poll(isOrdered, { everyMs: POLL_INTERVAL_MS, signal });

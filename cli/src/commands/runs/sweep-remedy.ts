@@ -1,6 +1,5 @@
 /** Decides what `next:` says after a sweep in which trials have failed. */
 import type { RunOverview } from "@dekuper/client";
-import { hasSavedWork } from "@dekuper/client/internal/runs";
 import type { CommandContext } from "../../context/context.ts";
 import { type Explanation, explainEnd } from "./explain-end.ts";
 
@@ -14,7 +13,7 @@ export async function explainFailedTrial(
   run: RunOverview,
   again?: string,
 ): Promise<TrialFailure> {
-  const { name, end, record } = run;
-  const canResume = record !== undefined && (await hasSavedWork((await context.dekuper()).account, record));
+  const { name, end } = run;
+  const canResume = await (await context.dekuper()).read(run).hasSavedWork();
   return { ...(await explainEnd(context, run, { kind: end?.kind, canResume, again })), name };
 }

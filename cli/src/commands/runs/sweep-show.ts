@@ -21,7 +21,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
   const wanted = goal === undefined ? [] : [goal.replace(/:(min|max)$/i, "")];
   context.progress.step("reading the metrics");
   const read = async ({ run, values, cost }: (typeof group.members)[number]) => {
-    const options = { isLocalOnly: run.leases.length === 0 || run.record?.isDelivered === true };
+    const options = { isLocalOnly: run.leases.length === 0 || run.local?.download === "done" };
     // A silent provider must not hide the other trials.
     const figures = await dekuper
       .read(run, context.signal)
@@ -44,7 +44,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
     values,
     cost,
     isDiverged,
-    folder: run.record?.folder ?? null,
+    folder: run.local?.folder ?? null,
     ...(Number.isFinite(value) && { value }),
   }));
   const name = groupName(group);
@@ -62,7 +62,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
       trials: json,
       outdated: group.outdated.map(runJson),
       advice: failure?.advice ?? null,
-      project: trials[0]?.run.record?.origin.project ?? null,
+      project: trials[0]?.run.local?.origin.project ?? null,
     },
     print: (out) => {
       const rows = ranked.map((trial) => ({
@@ -72,7 +72,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
       printTrialTable(out, rows, metric, token);
       out.line();
       out.paragraph(`Total: ${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}`);
-      const folder = best?.run.record?.isDelivered && best.run.record.folder;
+      const folder = best?.run.local?.download === "done" && best.run.local.folder;
       if (best !== undefined && ranked.length > 1)
         out.paragraph(
           `${out.bold(describeTrial(best.values))} has the ${direction === "max" ? "highest" : "lowest"} ${metric}${group.isActive ? " so far" : ""}.${folder ? ` Its result: ${displayPath(folder)}` : ""}`,
@@ -84,7 +84,7 @@ export const showGroup: GroupHandler<{ metric?: string[] }> = async (
       for (const text of [failure?.error, failure?.advice?.cause])
         if (text) out.paragraph(`${failure?.name}: ${text}`);
       const isOwed = trials.some(
-        ({ run: { state, record } }) => state === "completed" && !record?.isDelivered,
+        ({ run: { state, local } }) => state === "completed" && local?.download !== "done",
       );
       const commands = group.isActive
         ? [`dekuper attach ${name}`, `dekuper stop ${name}`]

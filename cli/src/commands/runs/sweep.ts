@@ -81,7 +81,7 @@ export async function sweep(
     context.progress.clear();
     for (const line of describeEarlierTrials(plan, context.out.caller)) context.out.tell(line);
   }
-  const { name, trial } = await first.record();
+  const { name, trial } = await first.local();
   const sweepName = trial?.sweep ?? name;
   return superviseInForeground(
     context,
@@ -105,24 +105,24 @@ export async function detachTrials(
   told?: object,
 ): Promise<CommandResult> {
   const { pid, logFile } = await detach(context, runs);
-  const records = await Promise.all(runs.map((run) => run.record()));
-  const trials = records.map(({ id, name, run, trial, folder }) => ({
+  const known = await Promise.all(runs.map((run) => run.local()));
+  const trials = known.map(({ id, name, launched, trial, folder }) => ({
     name,
-    taskId: run?.taskId ?? id,
-    id: run?.taskId ?? id,
+    taskId: launched?.taskId ?? id,
+    id: launched?.taskId ?? id,
     values: trial?.values ?? {},
     folder,
   }));
-  const waiting = runs.find((_, at) => pid !== undefined && !records[at]?.run && !records[at]?.isClosed);
+  const waiting = runs.find((_, at) => pid !== undefined && !known[at]?.launched && !known[at]?.isFinished);
   const notice = waiting && (await stayOnNoticeOf(context, waiting));
   return {
     json: { name, trials, pid: pid ?? null, log: logFile ?? null, ...told },
     print: (out) => {
-      const isManaged = records.every(({ controller }) => controller && !controller.goneAt);
+      const isManaged = known.every(({ control }) => control !== "local");
       const folder =
-        records[0]?.trial &&
-        records[0].folder &&
-        ` Their results will be in ${displayPath(join(records[0].folder, ".."))}.`;
+        known[0]?.trial &&
+        known[0].folder &&
+        ` Their results will be in ${displayPath(join(known[0].folder, ".."))}.`;
       const where = isManaged
         ? "under a controller, so this machine can be off."
         : `in the background.${folder ?? ""}`;
@@ -142,7 +142,7 @@ interface SubmittedSweep {
 
 /**
  * Follows several runs to their end without printing their logs, then ranks them. `values` supplies each trial's swept
- * values, which the records of older Dekuper versions lack.
+ * values, which some stored runs lack.
  */
 export async function followTrials(
   context: CommandContext,
@@ -163,16 +163,16 @@ export async function followTrials(
   });
   showProgress();
   await Promise.allSettled(trials);
-  const records = await Promise.all(runs.map((run) => run.record()));
-  const names = new Set(records.map(({ name, trial }) => trial?.sweep ?? name));
+  const known = await Promise.all(runs.map((run) => run.local()));
+  const names = new Set(known.map(({ name, trial }) => trial?.sweep ?? name));
   const ends = await Promise.all(trials);
   const { dekuper, token } = await context.session();
   const listed = await dekuper.account.listAll();
-  const own = records.map(({ id }) => listed.find(({ record }) => record?.id === id));
+  const own = known.map(({ id }) => listed.find(({ local }) => local?.id === id));
   const results = ends.map((end, at) => ({ ...end, cost: own[at] ? costOfAttempts(listed, own[at]) : 0n }));
   // The advice for a trial that has saved its work has `--resume`, which suits the others too.
   const unfinished = own.flatMap((run, at) => (run && ends[at]?.endKind !== "succeeded" ? run : []));
-  const failed = unfinished.find(({ record }) => record?.saved?.hasCheckpoint) ?? unfinished[0];
+  const failed = unfinished.find(({ local }) => local?.hasCheckpoint) ?? unfinished[0];
   // Advice is optional, and must not hide results that have been paid for.
   const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
   return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
@@ -186,7 +186,7 @@ async function followTrial(
   showProgress: () => void,
 ): Promise<Omit<TrialResult, "cost">> {
   const { out, progress, signal } = context;
-  const { name, trial, folder = "", end: before } = await run.record();
+  const { name, trial, folder = "", end: before } = await run.local();
   const values = given ?? trial?.values ?? {};
   const known = { name, values, folder, figures: new Map(), endKind: "unknown" };
   if (run.admission.isDone) {
@@ -213,7 +213,7 @@ async function followTrial(
       if (event.kind === "notice" && WARNING_NOTICES.includes(event.notice)) say(event.words, true);
       if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
       isBegun = true;
-      const { run: own } = await run.record();
+      const { launched: own } = await run.local();
       say(`${describeTrial(values)}${own ? ` at ${formatProviderNames(own)}` : ""}`.trim(), false);
     }
     const { end, delivery } = await run.result();

@@ -24,12 +24,10 @@ export async function withEarlierMetrics(
 ): Promise<MetricCurves> {
   const missing: string[] = [];
   const earlier = runs.slice(0, -1).map(async ({ run }) => {
-    const { record } = run;
-    const isGone = record?.isDelivered === true && !existsSync(record.folder ?? "");
+    const { download, folder = "" } = run.local ?? {};
+    const isFolderMissing = download === "done" && !existsSync(folder);
     const onWarning = () => missing.push(shortRunId(run));
-    // The reader trusts a delivered run's folder, which the user may have deleted since.
-    const source = isGone ? { ...run, record: { ...record, isDelivered: false } } : run;
-    return dekuper.read(source, signal).metrics(wanted, { isLocalOnly, onWarning });
+    return dekuper.read(run, signal).metrics(wanted, { isLocalOnly, isFolderMissing, onWarning });
   });
   const curves = [...(await Promise.all(earlier)), own].reduce((before, next) => joinMetrics(before, next));
   if (missing.length > 0) {

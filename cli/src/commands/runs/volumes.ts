@@ -1,5 +1,5 @@
 import { listVolumes, removeVolumes } from "@dekuper/client";
-import { describeConflict, recordVolumeRemoval, type Volume } from "@dekuper/client/internal/results";
+import { describeConflict, type Volume } from "@dekuper/client/internal/results";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -102,7 +102,7 @@ export const remove: Handler<{ project?: string }> = async (context, names, opti
   // Delete the oldest copy first, so that a failure halfway never leaves an outdated copy as the newest.
   for (const volume of removed.toReversed())
     await removeVolumes(dekuper.account.access(volume.owner).links, [volume], context.signal);
-  await recordVolumeRemoval(dekuper.account, removed);
+  await dekuper.local.forgetVolumes(removed);
   return {
     json: { removed, silent },
     print: (out) => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { describe, it } from "node:test";
+import type { Remedy } from "@dekuper/client/internal/remedies";
 import {
+  anyPackage,
   DekuperError,
   inTaskFile,
   msg,
@@ -11,371 +12,52 @@ import {
   setting,
   subject,
 } from "@dekuper/protocol";
-import { diagnose } from "../../../../packages/client/src/run/read/advice.ts";
-import { lastErrorIn } from "../../../../packages/client/src/run/read/last-error.ts";
-import { findPackageRemedy } from "../../../../packages/project/src/inference/packages/remedies.ts";
-import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
-import { renderAdvice } from "../../../src/commands/runs/advice.ts";
-import type { Failure } from "../../../src/commands/runs/remedies/failure.ts";
-import { findRemedy } from "../../../src/commands/runs/remedies/remedy.ts";
+import { type Rerun, renderAdvice } from "../../../src/commands/runs/advice.ts";
+import { typedFactsOf } from "../../../src/commands/runs/explain-end.ts";
 import { callerOf, renderErrorForCaller, renderForCaller } from "../../../src/output/caller-messages.ts";
 
 const COMMAND = callerOf({}, {});
 const NO_FILE = { ...COMMAND, hasFile: false };
 const PYTHON = callerOf({ DEKUPER_CALLER: "python" }, {});
 
-const FILES = [
-  "data/train/a.csv",
-  "conf.yaml",
-  ".env",
-  "own.py",
-  "src/kit/__init__.py",
-  "wandb/run.log",
-  "go.sh",
-  "../corpus.txt",
-  "../libs/labkit/__init__.py",
-];
-const root = join(
-  scratchFolder({
-    ...Object.fromEntries(FILES.map((path) => [join("project", path), ""])),
-    "project/fit.py": 'concat(glob("data/*.csv"))',
-    "project/log.py": 'batch["data"]\nlog(dir="wandb")',
-  }),
-  "project",
-);
+const RERUN: Rerun = { again: "dekuper run", folder: "/a", project: "/a", file: undefined, isPython: false };
 
-const FAILED = { kind: "failure", rank: 0, count: 1, stage: "command" } as const;
+describe("a remedy on the command line", () => {
+  const change = (remedy: Omit<Remedy, "cause">, how: Partial<Rerun> = {}): string =>
+    renderAdvice({ cause: "", ...remedy }, { ...RERUN, ...how }).change;
 
-type Changes = Partial<Omit<Failure, "spec">> & { readonly spec?: object; readonly details?: object };
-
-/** Returns the cause and the change. */
-async function advice(kind: string, log = "", { spec: own, details = {}, ...changes }: Changes = {}) {
-  const spec = {
-    resources: { gpus: 0, memoryMiB: 1024, storageMiB: 1536 },
-    duration: 2700,
-    env: {},
-    ...own,
-  } as never;
-  const record = {
-    origin: { project: root, root, startedIn: root },
-    run: { spec, budget: 2_500_000n },
-    task: { leftOut: ["data", ".env", "own.py", "wandb"] },
-    retries: { replace: { error: { details } } },
-    end: { incidents: changes.incidents },
-  } as never;
-  const failure: Failure = {
-    ...{
-      record,
-      spec,
-      again: "dekuper run",
-      folder: root,
-      file: undefined,
-      isPython: false,
-      shell: {},
-      incidents: [],
-    },
-    token: { symbol: "dUSD", decimals: 6 },
-    advice: diagnose({
-      kind,
-      spec,
-      log,
-      record,
-      indexHosts: ["index.example.org", "files.example.org"],
-    } as never),
-    error: kind === "failed" ? lastErrorIn(log, changes.incidents) : undefined,
-    machines: async () => [],
-    findPackage: (lack) => findPackageRemedy(lack),
-    findWriter: async (path) => (path === "out/model.pt" ? { name: "train", path } : undefined),
-    ...changes,
-  };
-  const remedy = await findRemedy(failure);
-  return remedy && `${remedy.cause} ${renderAdvice(remedy, failure).change}`;
-}
-
-describe("the advice after a failure", () => {
-  it("names the limit and a value to try, as a field, a flag or an argument", async () => {
-    const cause = "It needs more than 1Gi of memory.";
-    assert.equal(
-      await advice("out-of-memory", "", { file: "task.yaml" }),
-      `${cause} set \`resources.memory\` to 2Gi in task.yaml`,
-    );
+  it("names its setting as a field, a flag or an argument", () => {
+    const memory = { setting: { name: "memory", value: "2Gi" } } as const;
+    assert.equal(change(memory, { file: "task.yaml" }), "set `resources.memory` to 2Gi in task.yaml");
     for (const how of [{}, { file: "task.yaml", again: "dekuper run task.yaml --memory 1Gi" }])
-      assert.equal(await advice("out-of-memory", "", how), `${cause} give \`--memory 2Gi\``);
-    const python = { isPython: true };
-    assert.equal(await advice("out-of-memory", "", python), `${cause} give \`memory="2Gi"\``);
-    assert.match((await advice("disk-full", "", python)) ?? "", /1536Mi of disk.* `storage="3Gi"`$/);
-    assert.match((await advice("time-limit", "", python)) ?? "", /45m\. give `duration="1h30m"`$/);
-    const details = { limit: "budget" };
-    assert.match((await advice("lost", "", { ...python, details })) ?? "", /2\.50? dUSD.* `budget=5`$/);
-    assert.match((await advice("out-of-money")) ?? "", /dekuper account deposit/);
+      assert.equal(change(memory, how), "give `--memory 2Gi`");
+    assert.equal(change(memory, { isPython: true }), 'give `memory="2Gi"`');
+    const login = { step: "export HF_TOKEN", setting: { name: "env", value: "HF_TOKEN" } } as const;
+    assert.equal(change(login), "export HF_TOKEN, and give `--env HF_TOKEN`");
+    assert.match(change(login, { isPython: true }), /`env=\{"HF_TOKEN": os\.environ/);
+    assert.equal(change({ setting: { name: "network", value: "*" } }), "give `--allow-host '*'`");
   });
 
-  it("names a missing login, unless the task has its variable", async () => {
-    for (const [variable, logs] of Object.entries({
-      WANDB_API_KEY: [
-        "wandb.errors.UsageError: api_key not configured (no-tty). call wandb.login(key=[your_api_key])",
-        "wandb.errors.errors.UsageError: No API key configured. Use `wandb login` to log in.",
-      ],
-      HF_TOKEN: [
-        "OSError: You are trying to access a gated repo.",
-        "huggingface_hub.errors.LocalTokenNotFoundError: Token is required (`token=True`), but no token found.",
-        "DatasetNotFoundError: Dataset 'a/b' is a gated dataset on the Hub. You must be authenticated to access it.",
-        "RepositoryNotFoundError: 401 Client Error.\n\nRepository Not Found for url: https://huggingface.co/a/b.",
-      ],
-    }))
-      for (const log of logs) {
-        assert.ok((await advice("failed", log))?.endsWith(`\`--env ${variable}\``), log);
-        assert.match((await advice("failed", log, { isPython: true })) ?? "", /`env=\{"/);
-        assert.equal(await advice("failed", log, { spec: { env: { [variable]: "1" } } }), undefined);
-        assert.equal(await advice("failed", `${log}\nTypeError: later`), undefined);
-      }
-  });
-
-  it("finds in the log what the command has lacked", async () => {
-    const refused = "dekuper: network: cdn.example.org is not in the task's network\n";
-    const proxy = "urllib.error.URLError: <urlopen error Tunnel connection failed: 403 Forbidden>\n";
-    const setup = "dekuper: setup failed, so the command did not start: exit status 1\n";
-    const spec = { network: ["huggingface"], setup: "set -e\n# Installs requirements.txt\nuv pip install" };
-    for (const [log, expected] of [
-      [
-        "ModuleNotFoundError: No module named 'cv2'",
-        /^Python lacks cv2\. give `--with opencv-python-headless`$/,
-      ],
-      ["ModuleNotFoundError: No module named 'own'", /own\.py was excluded.* `--input own\.py`$/],
-      [refused + proxy, /may not reach cdn\.example\.org\. give `--allow-host cdn\.example\.org`$/],
-      [refused + proxy + setup, /--allow-host cdn\.example\.org/],
-      [`error: no such version\n${setup}`, /^The setup has failed.*correct requirements\.txt$/],
-      [
-        "FileNotFoundError: [Errno 2] No such file or directory: 'data/train/a.csv'",
-        /^data was excluded.* `--input data`$/,
-      ],
-      ["FileNotFoundError: Couldn't find any class folder in /input/data/train.", /`--input data`$/],
-      ["cat: conf.yaml: No such file or directory", /did not find conf\.yaml, which you have/],
-      ["ModuleNotFoundError: No module named 'kit'", /`--env PYTHONPATH=src`$/],
-      ["ModuleNotFoundError: No module named 'nmupy'", /misspelling of numpy\. correct the import$/],
-      ["ModuleNotFoundError: No module named 'wandb'", /`--with wandb`$/],
-      [
-        "ModuleNotFoundError: No module named 'labkit'",
-        /^Python lacks labkit\. name the package .*`--with PACKAGE`$/,
-      ],
-      ["ModuleNotFoundError: No module named 'Bio'", /`--with biopython`$/],
-      [
-        "No module named 'xlrd'\nImportError: Missing optional dependency 'xlrd'.",
-        /^Python lacks xlrd\. give `--with xlrd`$/,
-      ],
-      ["FileNotFoundError: [Errno 2] No such file or directory: 'out/model.pt'", /`--after train`$/],
-      [
-        "FileNotFoundError: [Errno 2] No such file or directory: '../corpus.txt'",
-        /read corpus\.txt instead.*`--input \.\.\/corpus\.txt`$/,
-      ],
-      ["RuntimeError: Parent directory runs/a does not exist.", /`mkdir -p runs\/a`$/],
-      ["go.sh: line 2: ffmpeg: command not found", /`--apt ffmpeg`$/],
-      ["sh: 1: ./go.sh: Permission denied", /`chmod \+x \.\/go\.sh`$/],
-      ["go.sh: line 2: SEED: unbound variable", /export SEED, and give `--env SEED`$/],
-      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'SEED'`, /`--env SEED`$/],
-      [`  File "<frozen os>", line 679, in __getitem__\nKeyError: 'LOCAL_RANK'`, /torchrun/],
-      ["AttributeError: `np.Inf` was removed in the NumPy 2.0 release.", /`--with 'numpy<2\.0'`$/],
-      [
-        `dekuper: network: a.org leads to 10.0.0.1. Name it in \`internet.privateHosts\`.\nE: Failed to fetch http://a.org/b\n${setup}`,
-        /--private-host a\.org:80`/,
-      ],
-      ["sh: can't open .env", /holds keys.* variables$/],
-      ["torch.OutOfMemoryError: CUDA out of memory.", /batch size.*`--gpu`$/],
-      ["AssertionError: Torch not compiled with CUDA enabled", /needs a GPU.*`--gpu 1`$/],
-    ] as const)
-      assert.match((await advice("failed", log, { spec })) ?? "", expected);
-  });
-
-  it("takes a refused host from the incidents, however the log words it", async () => {
-    const setup = "E: Failed to fetch\ndekuper: any other wording\n";
-    for (const [reason, port, log, expected] of [
-      ["unlisted", 443, "OSError: Tunnel connection failed: 403", /`--allow-host a\.org`$/],
-      ["unlisted", 443, "TypeError: unrelated", /^$/],
-      ["private", 443, setup, /--private-host a\.org`/],
-      ["private", 8080, setup, /--private-host a\.org:8080`/],
-      ["unreachable", 443, setup, /could not reach a host/],
-    ] as const) {
-      const incidents = [
-        { kind: "host-refused", rank: 0, count: 1, host: "a.org", port, reason },
-        { kind: "failure", rank: 0, count: 1, stage: log === setup ? "setup" : "command" },
-      ] as const;
-      assert.match((await advice("failed", log, { spec: { network: ["pypi"] }, incidents })) ?? "", expected);
-    }
-  });
-
-  it("reads no fact from the log's notes if the pod has reported its failure", async () => {
-    const log = `dekuper: network: a.org is not in the task's network
-dekuper: setup failed, so the command did not start
-HTTPError: 403 Forbidden`;
-    const spec = { network: ["wandb"] };
-    assert.match(`${await advice("failed", log, { spec })}`, /--allow-host a\.org/);
-    assert.equal(await advice("failed", log, { spec, incidents: [FAILED] }), undefined);
-  });
-
-  it("opens the host that was refused, whatever the program has made of it", async () => {
-    for (const [kind, host, log, expected] of [
-      ["failed", "a.org", "", /`--allow-host a\.org`$/],
-      ["failed", "a.org", "RuntimeError: The download has failed.", /`--allow-host a\.org`$/],
-      ["failed", "a.org", "RuntimeError: shapes differ", /^undefined$/],
-      ["failed", "cdn.hf.co", "", /`--allow-host huggingface`$/],
-      ["failed", "storage.googleapis.com", "", /`--allow-host storage\.googleapis\.com`$/],
-      ["failed", "index.example.org", "", /host index\.example\.org`.*host files\.example\.org`$/],
-      ["failed", "203.0.113.7", "", /IP address.*`--allow-host '\*'`$/],
-      ["time-limit", "a.org", "ProxyError, retrying in 8s", /`--allow-host a\.org`$/],
-      ["time-limit", "a.org", "ProxyError, giving up\nloss 0.5", /--duration/],
-    ] as const) {
-      const refusal = {
-        kind: "host-refused",
-        rank: 0,
-        count: 1,
-        host,
-        port: 443,
-        reason: "unlisted",
-      } as const;
-      const changes = { spec: { network: ["github"] }, incidents: [refusal, FAILED] };
-      assert.match(`${await advice(kind, log, changes)}`, expected);
-    }
-  });
-
-  it("says that the provider cannot reach a host that the task allows", async () => {
-    for (const [reason, expected] of [
-      ["private", /^The command could not reach a\.org.*--private-host a\.org:80`/],
-      ["unreachable", /correct the host, or choose another provider$/],
-    ] as const) {
-      const refusal = { kind: "host-refused", rank: 0, count: 1, host: "a.org", port: 80, reason } as const;
-      const changes = { spec: { network: ["*"] }, incidents: [refusal, FAILED] };
-      assert.match(`${await advice("failed", "HTTPError: 403", changes)}`, expected);
-    }
-  });
-
-  it("opens only the host that the log names if the task has no network, and never all", async () => {
-    const urllib = "urllib.error.URLError: <urlopen error [Errno -3] Temporary failure in name resolution>";
-    const traceback = "Traceback (most recent call last):";
-    const pip =
-      "WARNING: Retrying after 'Temporary failure in name resolution': /simple/timm/\nERROR: No version";
-    for (const [log, expected] of [
-      ["curl: (6) Could not resolve host: a.org", /`--allow-host a\.org`$/],
-      ["wget: unable to resolve host address ‘a.org’", /`--allow-host a\.org`$/],
-      ["Error: getaddrinfo EAI_AGAIN a.org", /`--allow-host a\.org`$/],
-      [`Downloading https://a.org/w.pt\n${traceback}\n${urllib}`, /`--allow-host a\.org`$/],
-      [`pip is done\n${traceback}\n    urlopen("https://a.org/x")\n${urllib}`, /`--allow-host a\.org`$/],
-      [`See https://docs.example.org\n${traceback}\n${urllib}`, /name that host with `--allow-host HOST`$/],
-      [pip, /host index\.example\.org`.*host files\.example\.org`$/],
-      [`Looking in indexes: https://a.org/simple\n${pip}`, /`--allow-host a\.org`$/],
-    ] as const)
-      assert.match(`${await advice("failed", log, { incidents: [FAILED] })}`, expected);
-  });
-
-  it("gives a task whose /dev/shm was full more of it", async () => {
-    const incidents = [{ kind: "shm-full", rank: 0, count: 1 }, FAILED] as const;
-    const torch = "RuntimeError: unable to write to file </torch_7_1_0>: No space left on device (28)";
-    const spec = { resources: { memoryMiB: 512, shmMiB: 0 } };
-    const doubled = /^It needs more than 256Mi of shared memory.* give `--memory 1Gi`$/;
-    assert.match(`${await advice("failed", "Bus error", { spec, incidents })}`, doubled);
-    assert.match(`${await advice("failed", torch, { spec })}`, doubled);
-    assert.match(`${await advice("time-limit", torch, { spec, incidents })}`, doubled);
-    assert.match(`${await advice("time-limit", "loss 0.5", { spec, incidents })}`, /--duration/);
-    assert.equal(await advice("failed", "KeyError: 1", { spec, incidents }), undefined);
-    assert.equal(await advice("failed", "Bus error", { spec }), undefined);
-
-    const sized = async (shmMiB: number, memoryMiB: number) =>
-      `${await advice("failed", "", {
-        ...{ spec: { resources: { shmMiB, memoryMiB } }, incidents, file: "task.yaml" },
-        machines: async () => [{ memoryMiB: 16_384 }] as never,
-      })}`;
-    assert.match(await sized(1024, 8192), /\. set `resources\.shm` to 2Gi in task\.yaml$/);
-    assert.match(await sized(4096, 8192), /shm` to 8Gi .*memory` to 12Gi/);
-    assert.match(await sized(8192, 12_288), /shm` to 12Gi .*memory` to 16Gi/);
-    assert.match(await sized(0, 16_384), /No machine.*fewer DataLoader workers/);
-  });
-
-  it("blames a line that could not run, even if its error went into a file", async () => {
-    for (const [line, log, expected] of [
-      [{ reason: "not-found", program: "trian" }, "", /^The image has no `trian`\. correct line 2 of go\.sh/],
-      [{ reason: "not-found", program: "ffmpeg" }, "", /`--apt ffmpeg`$/],
-      [{ reason: "no-path", path: "data/train/a.csv" }, "", /`--input data`$/],
-      [{ reason: "no-path", path: "typo.csv" }, "", /^typo\.csv could not be opened/],
-      [{ reason: "not-executable", program: "/bin/a" }, "", /cannot be executed/],
-      [{ reason: "unsupported", program: "srun --multi-prog" }, "", /is not supported/],
-      [{ reason: "not-found", program: "trian" }, "ValueError: bad shape", /^undefined$/],
-    ] as const) {
-      const skipped = { kind: "not-run", rank: 0, count: 1, script: "go.sh", line: 2, ...line } as const;
-      assert.match(`${await advice("failed", log, { incidents: [skipped, FAILED] })}`, expected);
-    }
-  });
-
-  it("asks apt for any program that this machine's system has", async () => {
-    const shell = { PATH: "/usr/bin:/bin" };
-    assert.match((await advice("failed", "sh: 1: sort: not found", { shell })) ?? "", /`--apt bin\/sort`$/);
-    assert.equal(await advice("failed", "sh: 1: srot: not found", { shell }), undefined);
-  });
-
-  it("blames nothing that the command has survived, or that this machine lacks too", async () => {
-    for (const log of [
-      "No module named 'wandb', so nothing is logged\nZeroDivisionError: division by zero",
-      "dekuper: network: stats.example.org is not in the task's network\nloss is nan",
-      "FileNotFoundError: [Errno 2] No such file or directory: 'typo.csv'",
-      "KeyError: 'SEED'",
-      "go.sh: line 2: trian: command not found",
-      "No module named 'wandb'\nTraceback (most recent call last):\n  File\nValueError: bad shape",
-      "step 403\nRuntimeError: shapes differ",
-    ])
-      assert.equal(await advice("failed", log), undefined, log);
-    assert.equal(await advice("succeeded", "No module named 'a'"), undefined);
-  });
-
-  it("blames an excluded folder that the failing script names, if the error names no path", async () => {
-    const failing = (script: string) =>
-      `Traceback (most recent call last):\n  File "/input/${script}", line 2, in <module>\nValueError: No objects to concatenate`;
+  it("words a step for a shell or for Python, and sends a field without a flag to the task file", () => {
+    const step = msg`use ${setting("network", "`network`", ["HOST"])} or ${anyPackage()}`;
+    assert.equal(change({ step }, { file: "a.yaml" }), "use `--allow-host HOST` or `--with PACKAGE`");
     assert.equal(
-      await advice("failed", failing("fit.py")),
-      "Likely, but not certain: data was excluded from the upload. give `--input data`",
+      change({ step }, { isPython: true }),
+      'use `allow_host="HOST"` or `with_packages=["PACKAGE"]`',
     );
-    assert.equal(await advice("failed", failing("log.py")), undefined);
-    assert.equal(await advice("failed", failing("fit.py"), { again: "dekuper run --input data" }), undefined);
+    const field = { path: "resources.shm", value: "2Gi" };
+    assert.equal(change({ field }, { file: "a.yaml" }), "set `resources.shm` to 2Gi in a.yaml");
   });
 
-  it("uploads a module that the shell's PYTHONPATH finds outside the project", async () => {
-    const shell = { PYTHONPATH: join(root, "../libs") };
-    assert.match(
-      `${await advice("failed", "ModuleNotFoundError: No module named 'labkit'", { shell })}`,
-      /outside the project\..*--input \S+\/libs\/labkit.*--env PYTHONPATH=\/input/,
+  it("knows what the user has typed, apart from the program's own arguments", () => {
+    const typed = (words: string) => typedFactsOf({ ...RERUN, again: `dekuper run ${words}` });
+    const { hadSetting, setupFlags, typedCommand } = typed("--with timm -- python a.py --with cv2 --apt");
+    assert.deepEqual(
+      ["timm", "cv2"].map((value) => hadSetting({ name: "with", value })),
+      [true, false],
     );
-  });
-
-  it("pipes an answer into a plain command that asks a question", async () => {
-    const asked = async (words: string) =>
-      `${await advice("failed", "EOFError: EOF when reading a line", { again: `dekuper run ${words}` })}`;
-    assert.match(await asked("--gpu 1 -- python a.py"), /`echo y \| python a\.py`$/);
-    for (const words of ["a.py -- fit x", "task.yaml", "-- 'echo y | python a.py'"])
-      assert.match(await asked(words), /in the code/);
-  });
-
-  it("never offers what the run already had", async () => {
-    assert.equal(
-      await advice("failed", "No module named 'timm'", { again: "dekuper run --with timm -- a" }),
-      undefined,
-    );
-  });
-
-  it("asks for more memory if the kernel killed any process, but not for more than the market has", async () => {
-    const killed = (memoryMiB: number) =>
-      advice("failed", "RuntimeError: DataLoader worker exited unexpectedly", {
-        spec: { resources: { memoryMiB } },
-        incidents: [{ kind: "memory-kill", rank: 0, count: 1 }],
-        machines: async () => [{ memoryMiB: 12_000 }] as never,
-      });
-    assert.match((await killed(64)) ?? "", /`--memory 1Gi`$/);
-    assert.match((await killed(8_192)) ?? "", /`--memory 11Gi`$/);
-    assert.match((await killed(11_264)) ?? "", /use less memory$/);
-  });
-
-  it("does not offer a simulated GPU to code that needs a real one", async () => {
-    const machines = async () => [{ gpus: 8, isSimulated: true }] as never;
-    assert.match(
-      (await advice("failed", "RuntimeError: No CUDA GPUs are available", { machines })) ?? "",
-      /use the CPU$/,
-    );
+    assert.deepEqual([setupFlags, typedCommand], [["--with"], "python a.py --with cv2 --apt"]);
+    for (const words of ["a.py -- fit x", "task.yaml"]) assert.equal(typed(words).typedCommand, "");
   });
 });
 

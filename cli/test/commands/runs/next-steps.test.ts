@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
+import type { Remedy } from "@dekuper/client/internal/remedies";
 import { aSpec } from "../../../../packages/client/test/builders.ts";
 import { withFlag } from "../../../src/base/command-line.ts";
-import type { Remedy } from "../../../src/commands/runs/advice.ts";
 import { type EndedRun, nextStepsOf } from "../../../src/commands/runs/next-steps.ts";
 import { formatRunCommand } from "../../../src/task/typed-task.ts";
 import { onScreen } from "../../screen.ts";
 
 const FAILED: EndedRun = {
   ...{ kind: "failed", name: "train", machine: "keepable", resume: undefined, extendedSeconds: 0 },
-  ...{ folder: "/", file: undefined, isPython: false, record: { origin: {} } },
+  ...{ folder: "/", file: undefined, isPython: false, project: undefined },
   ...{ budget: undefined, ratePerHour: 1_200_000n, token: { decimals: 6 } },
   again: "dekuper run --memory 1Gi -- a --memory 1",
   spec: aSpec({ duration: 3_600 }),

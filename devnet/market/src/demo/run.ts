@@ -53,7 +53,7 @@ export async function runDemo(
       );
   };
   const { handle, transaction, createdAt } = await order(dekuper, join(folder, "result"), options, findPods);
-  const run = (await handle.record()).run as Run;
+  const run = (await handle.local()).launched as Run;
   const [{ node }] = run.leases as readonly [OrderedLease];
   const { kubeconfig } = providerOf(record, node);
   const pod = (await pods.get(kubeconfig)) ?? (await podOf(kubeconfig, run.taskId));

@@ -17,19 +17,7 @@ import {
 import { draftOfSpec } from "../../../features/draft/from-spec.ts";
 import { parseDraftLink, shareLinkOf } from "../../../features/draft/link.ts";
 import { withoutSecrets } from "../../../features/draft/secrets.ts";
-import { hintFor, remedyFor } from "../../../features/run/remedies.ts";
 import { digest, filesIn, inApp, key, network, picked, salt, token, withFiles } from "../../drafts.ts";
-
-const machine = (gpuModel: string, gpuMemoryMiB: number) => ({
-  gpus: 8,
-  gpuModel,
-  gpuMemoryMiB,
-  vCpus: 128,
-  memoryMiB: 2 ** 20,
-  storageMiB: 2 ** 22,
-  count: 1,
-});
-const machines = [machine("H100", 81_559), machine("L4", 23_034)];
 
 async function assertSameSpec(t: TestContext, draft: Draft, folder: string) {
   // For a tag, the command would ask the registry.
@@ -217,61 +205,4 @@ describe("a link", () => {
     assert.deepEqual(withoutSecrets({ ...EXAMPLES.Script, texts }).texts, texts);
     for (const draft of Object.values(EXAMPLES)) assert.equal(withoutSecrets(draft).yaml, draft.yaml);
   });
-});
-
-it("a failure offers the change that may mend it", async () => {
-  const { spec } = await inApp(EXAMPLES.Script);
-  for (const [log, outcome, label, changed] of [
-    [
-      "ModuleNotFoundError: No module named 'sklearn'",
-      "NonZeroExit",
-      "Install scikit-learn",
-      { setup: "pip install scikit-learn" },
-    ],
-    [
-      "CUDA out of memory. GPU 0 has a total capacity of 21.95 GiB",
-      "NonZeroExit",
-      "Use 80 GB",
-      { resources: { gpu: "1x 80GB+" } },
-    ],
-    [
-      "(host='huggingface.co', port=443): Temporary failure in name resolution",
-      "NonZeroExit",
-      "Allow huggingface",
-      { network: ["huggingface"] },
-    ],
-    [
-      "UsageError: api_key not configured",
-      "NonZeroExit",
-      "Add WANDB_API_KEY",
-      { env: { WANDB_API_KEY: null } },
-    ],
-    ["Killed", "OutOfMemory", "Use 64 GB of memory", { resources: { memory: "64Gi" } }],
-  ] as const) {
-    const remedy = remedyFor(log, { result: { statement: { outcome } } } as never, spec, machines);
-    assert.equal(remedy?.label, label);
-    assert.partialDeepStrictEqual(taskFileOf(remedy.apply(EXAMPLES.Script)), changed);
-  }
-  assert.equal(remedyFor("ZeroDivisionError", {}, spec, machines), undefined);
-});
-
-it("a failure's remedy comes from what the pod observed, and guesses neither a package nor a host", async () => {
-  const { spec } = await inApp(EXAMPLES.Script);
-  const status = { result: { statement: { outcome: "NonZeroExit" } } } as never;
-  const failure = { kind: "failure", rank: 0, count: 1, stage: "command" } as const;
-  for (const [incident, changed] of [
-    [{ kind: "shm-full" }, { resources: { memory: "64Gi" } }],
-    [{ kind: "memory-kill" }, { resources: { memory: "64Gi" } }],
-    [{ kind: "host-refused", host: "a.org", port: 443, reason: "unlisted" }, { network: ["a.org"] }],
-  ] as const) {
-    const remedy = remedyFor("", status, spec, machines, [{ ...incident, rank: 0, count: 1 }, failure]);
-    assert.partialDeepStrictEqual(remedy && taskFileOf(remedy.apply(EXAMPLES.Script)), changed);
-  }
-  for (const [log, hint] of [
-    ["ModuleNotFoundError: No module named 'labkit'", /Add the package that provides it/],
-    ["URLError: Temporary failure in name resolution", /Add the host that it needs/],
-  ] as const) {
-    assert.equal(remedyFor(log, status, spec, machines, [failure]), undefined);
-    assert.match(`${hintFor(log, status, spec, [failure])}`, hint);
-  }
 });

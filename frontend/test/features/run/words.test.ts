@@ -57,9 +57,9 @@ describe("words that people read", () => {
     assert.deepEqual(stopped(), ["Stopped", "The run was stopped."]);
     assert.equal(stopped({ reason: "requested", by: "command" })[1], "Stopped.");
     assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Idle,.*log was silent/);
-    const record = { wishes: [{ kind: "stop", why: { reason: "requested", by: "app" } }] } as never;
+    const local = { stopReason: { reason: "requested", by: "app" } } as never;
     assert.match(
-      runHeadline({ state: "stopped", phase: "stopping", record }, {}, 100).text ?? "",
+      runHeadline({ state: "stopped", phase: "stopping", local }, {}, 100).text ?? "",
       /^The run was stopped in the app/,
     );
   });

@@ -7,7 +7,7 @@ function sweepWith(...losses: number[]) {
   const runs = losses.map((_, at) => ({
     name: `fit-${at}`,
     cost: 0n,
-    record: { id: `0x${at}`, trial: { values: { LR: `${at}` } } },
+    local: { id: `0x${at}`, trial: { values: { LR: `${at}` } } },
   }));
   const entries = losses.map(
     (value, at) => [`0x${at}`, { last: new Map([["loss", [{ step: 1, value }]]]) }] as const,

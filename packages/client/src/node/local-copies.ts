@@ -8,6 +8,7 @@ import { basename } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import type { Account } from "../run/account.ts";
 import { endedAtOf, expireSecrets, expiryOf } from "../run/expiry.ts";
+import type { LocalRun } from "../run/local-run.ts";
 import { type RunRecord, runOf } from "../run/record.ts";
 import { addressOf } from "../transport/signer.ts";
 import {
@@ -89,7 +90,8 @@ export class LocalCopies {
    * @internal Returns the Unix time until which the checkpoint of a run that has succeeded is kept, null if it stays, or undefined if it has none
    * here. The caller must tell the user, because the checkpoint can then expire.
    */
-  async announceRetention(record: RunRecord): Promise<number | null | undefined> {
+  async announceRetention({ id }: Pick<LocalRun, "id">): Promise<number | null | undefined> {
+    const record = await this.#account.load(id);
     const { end, isDelivered, saved } = record;
     if (end?.kind !== "succeeded" || !isDelivered || !saved?.hasCheckpoint) return undefined;
     const stored = (await storedCopies(this.#folder, [record])).find((one) => one.record === record);

@@ -8,6 +8,7 @@ import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, NameOfGroup, pickRunOrGroup, type RunGroup } from "./groups/group.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
+import { LocalRuns } from "./local-runs.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
@@ -19,6 +20,7 @@ import { findNewestSavedWork, projectRunsNamed } from "./saved-work.ts";
 import type { RunSelection } from "./selection.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, reportMessage, type Submission } from "./submission.ts";
+import { findUnfetchedResults, type UnfetchedResult } from "./unfetched.ts";
 
 /**
  * Launches, lists and attaches to an account's runs on one market. Get an instance from `connect`. The CLI and the web app
@@ -32,11 +34,14 @@ import { type RunOptions, reportMessage, type Submission } from "./submission.ts
 export class Dekuper {
   /** @internal */
   readonly account: Account;
+  /** @internal */
+  readonly local: LocalRuns;
   readonly #handles = new Set<RunHandle>();
 
   /** `signers` are the account's keys, starting with the current one. */
   constructor(host: Host, signers: readonly [Signer, ...Signer[]], allowances?: AllowanceAccess) {
     this.account = new Account(host, signers, allowances);
+    this.local = new LocalRuns(this.account);
   }
 
   /** Keys with balances of their own, which this account gives to people and programs. */
@@ -193,6 +198,11 @@ export class Dekuper {
     await account.check();
     return (await findNewestSavedWork(account, projectRunsNamed(await account.list(), name, origin), signal))
       ?.from;
+  }
+
+  /** @internal Returns those of `runs` whose results are paid for, and still only at their providers. */
+  findUnfetched(runs: readonly RunOverview[], signal?: AbortSignal): Promise<UnfetchedResult[]> {
+    return findUnfetchedResults(this.account, runs, signal);
   }
 
   /** @internal Returns a reader for a listed run. Unlike `attach`, it does not query the chain again or store anything. */

@@ -17,6 +17,7 @@ import { runName, type SpendingKey } from "../model/keys.ts";
 import { leaseKey } from "../model/run.ts";
 import { conditionsOf } from "./health/run-conditions.ts";
 import type { LockHolder } from "./host.ts";
+import { type LocalRun, localRunOf } from "./local-run.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
 import { queuePlaceOf } from "./queue-place.ts";
 import {
@@ -90,6 +91,8 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   readonly isListed: boolean;
   /** @internal The run's orders, oldest first. */
   readonly tasks: readonly RunSummary[];
+  /** @internal Missing if this machine has neither submitted the run nor attached to it. */
+  readonly local?: LocalRun | undefined;
   /** @internal */
   readonly record?: RunRecord | undefined;
 }
@@ -241,6 +244,7 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
     ...(controller && { controller }),
     isListed: first !== undefined || record?.terms?.waits === true,
     tasks,
+    local: record && localRunOf(record),
     record,
   };
 }

@@ -1,4 +1,4 @@
-import { DekuperError, msg, onCommandLine, setting } from "@dekuper/protocol";
+import { DekuperError, type Digest, msg, onCommandLine, setting } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
@@ -16,6 +16,7 @@ import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
 import type { RunGroup } from "./groups/group.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { Delivery } from "./host.ts";
+import { type LocalRun, localRunOf } from "./local-run.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
 import { assignResultFolder, POLL_INTERVAL_MS } from "./observer.ts";
@@ -160,9 +161,20 @@ export class RunHandle {
     return this.#account.load(this.id);
   }
 
+  /** @internal Unlike `overview`, this does not query the chain. */
+  async local(): Promise<LocalRun> {
+    return localRunOf(await this.record());
+  }
+
   /** @internal */
   async hasSavedWork(): Promise<boolean> {
     return hasSavedWork(this.#account, await this.record());
+  }
+
+  /** @internal Finishes a delivery that lacked only room for these checkpoints, which the user has saved elsewhere. */
+  async completeDelivery(exportedCheckpoints: readonly Digest[]): Promise<void> {
+    await this.#account.update(this.id, (record) => ({ ...record, exportedCheckpoints }));
+    await this.fetch();
   }
 
   /** Returns the run's phase, time limit and cost so far. */

@@ -43,6 +43,7 @@ export type Mention = { readonly text: string } & (
   | { readonly kind: "value"; readonly name: SettingName }
   | { readonly kind: "option"; readonly name: OptionName }
   | { readonly kind: "task-file" }
+  | { readonly kind: "package" }
   | { readonly kind: "allow"; readonly kinds: readonly string[] }
   | { readonly kind: "secrets"; readonly names: readonly string[] }
   | { readonly kind: "command-line"; readonly instead: string }
@@ -99,6 +100,9 @@ export const missingSecrets = (names: readonly string[], text: string): Mention 
   names,
   text,
 });
+
+/** Mentions the way to install one more Python package, whose name only the user knows. */
+export const anyPackage = (): Mention => ({ kind: "package", text: "`setup`" });
 
 /** Marks advice that needs a command line. The app says `instead`. */
 export const onCommandLine = (text: string, instead = ""): Mention => ({

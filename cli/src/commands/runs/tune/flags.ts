@@ -1,5 +1,6 @@
-/** The flags of `dekuper tune`, and their way into and out of the command line in a run's record. */
-import type { RunRecord } from "@dekuper/client/internal/storage";
+/** The flags of `dekuper tune`, and their way into and out of a run's command line. */
+
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import { DekuperError } from "@dekuper/protocol";
 import { type DataOptions, FILE_FORMATS } from "@dekuper/tune/data";
 import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, RECIPES } from "@dekuper/tune/recipes";
@@ -76,7 +77,7 @@ export function formatTuneCommand(data: string, flags: TuneFlags, shell: Shell):
 }
 
 /** Returns the recipe's flags as they were typed for an earlier run. */
-export function recipeFlagsOf({ origin }: Pick<RunRecord, "origin">): TuneFlags {
+export function recipeFlagsOf({ origin }: Pick<LocalRun, "origin">): TuneFlags {
   const words = splitLine(origin.again ?? "").options.map((word) => word.replace(QUOTED_PART, "$1$2"));
   return Object.fromEntries(
     OWN_FLAGS.filter(({ flag }) => words.includes(flag)).map(({ flag, key, hasValue }) => [

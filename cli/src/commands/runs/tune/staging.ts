@@ -24,13 +24,13 @@ export async function createStagingFolder(context: CommandContext, taskPath: str
 /** Deletes the folders that nothing needs any more. This process is done with the folder `own`. */
 export async function clearStagingFolders(context: CommandContext, own?: string): Promise<void> {
   const root = await rootOf(context);
-  // Look at the processes first: one that has ended can add no record.
+  // Look at the processes first: one that has ended can add no run.
   const unowned = (await readdir(root).catch(() => [])).filter(
     (name) => join(root, name) === own || identify(Number(name.split("-")[1])) === undefined,
   );
   if (unowned.length === 0) return;
-  const records = await (await context.dekuper()).account.records();
-  const needed = records.flatMap(({ phase, origin }) => (phase === "ended" ? [] : idOf(origin.file ?? "")));
+  const runs = await (await context.dekuper()).local.list();
+  const needed = runs.flatMap(({ phase, origin }) => (phase === "ended" ? [] : idOf(origin.file ?? "")));
   for (const name of unowned)
     if (!needed.some((id) => name.startsWith(id)))
       await rm(join(root, name), { recursive: true, force: true });

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from "node:path";
-import type { RunRecord } from "@dekuper/client/internal/storage";
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
 import { changesSince, parametersOf, recipeFor } from "@dekuper/tune/recipes";
 import { parseFlagValue } from "../../../base/arguments.ts";
@@ -54,10 +54,10 @@ async function launch(
   const { resume } = normalizeResumeFlags(typed);
   const taskPath = taskPathFor(path);
   const request = resume && { resume, name: typed.name, line: "", isEarlier: typed.earlier };
-  const { record } = request ? await findResumedRun(context, { path: taskPath }, request) : {};
-  const resumed = basename(record?.origin.file ?? "") === basename(taskPath) ? record : undefined;
+  const { local } = request ? await findResumedRun(context, { path: taskPath }, request) : {};
+  const resumed = basename(local?.origin.file ?? "") === basename(taskPath) ? local : undefined;
   const flags = resumed ? withFlagsOf(resumed, typed, context) : { ...typed };
-  const earlier = resumed?.run?.spec.env;
+  const earlier = resumed?.launched?.spec.env;
   Object.assign(flags, await formerReadingOf(context, path, flags, earlier));
   // Defaults may have changed since that run, and so may the model's main branch.
   const isSameModel = earlier?.MODEL !== undefined && (flags.model ?? earlier.MODEL) === earlier.MODEL;
@@ -97,7 +97,7 @@ async function launch(
   return { ...result, json: { ...(result.json as object), data } };
 }
 
-function withFlagsOf(resumed: RunRecord, typed: TuneFlags, { env, out }: CommandContext): TuneFlags {
+function withFlagsOf(resumed: LocalRun, typed: TuneFlags, { env, out }: CommandContext): TuneFlags {
   const kept = flagsToKeep(resumed, typed, env);
   const flags = {
     ...recipeFlagsOf(resumed),

@@ -45,10 +45,7 @@ async function readTexts(
   context: CommandContext,
   run: RunOverview,
 ): Promise<Map<string, string> | undefined> {
-  const { record } = run;
-  const copy = record?.isDelivered && (await (await context.dekuper()).account.host.files.outputCopy(record));
-  // A later run may have taken the folder.
-  const folder = copy && copy.salt === record.run?.spec.salt ? record.folder : undefined;
+  const folder = await (await context.dekuper()).read(run).resultFolder();
   if (folder !== undefined && existsSync(join(folder, RECIPE_RESULT.report))) {
     const texts = TUNED_FILES.map(async (path) => [path, await readResultText(folder, path)] as const);
     return new Map(await Promise.all(texts));
@@ -68,7 +65,7 @@ export async function findTunedRun(
   const session = await context.session();
   const run = await findRun(session, text);
   const typed = await unambiguousRunName(session, run);
-  const { end, record, order, leases, consumer } = run;
+  const { end, local, order, leases, consumer } = run;
   if (end ? end.kind !== "succeeded" : run.isActive)
     throw new DekuperError("WRONG_STATE", end ? `${typed} did not succeed.` : `${typed} has not finished.`, {
       hint: end ? `\`dekuper show ${typed}\` says why.` : `\`dekuper attach ${typed}\` waits for it.`,
@@ -79,15 +76,16 @@ export async function findTunedRun(
       "INPUT_MISSING",
       `The result of ${typed} is not available: this machine has no copy, and its provider does not give one.`,
       {
-        hint: record?.folder
-          ? `Put it back into ${record.folder}, or repeat that run.`
+        hint: local?.folder
+          ? `Put it back into ${local.folder}, or repeat that run.`
           : "Try again later, or repeat that run.",
       },
     );
   const [lease] = leases;
   const access = session.dekuper.account.access(consumer);
   const spec =
-    record?.run?.spec ?? (lease && (await fetchSpec({ ...access, lease, order, signal: context.signal })));
+    local?.launched?.spec ??
+    (lease && (await fetchSpec({ ...access, lease, order, signal: context.signal })));
   const tuned = tunedRunOf(run, spec, texts);
   if (systemMessage !== undefined && tuned.kind !== "chat")
     throw new DekuperError("USAGE", `--system-message goes with a chat model, and ${typed} is none.`);

@@ -1,9 +1,12 @@
 /** An in-memory `Host`, which needs neither a disk nor a database. Its contents are lost when the page closes. */
 import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
+import type { Address } from "viem";
 import { getOrCreate } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";
 import { runInputsOf } from "../../task/sources/run-inputs.ts";
+import type { PreparedTask } from "../../task/task.ts";
 import type { Host, HostFiles, LockHolder, Locks, OutcomeLog, ReleaseLock } from "../host.ts";
+import { type LocalRun, localRunOf } from "../local-run.ts";
 import type { RunRecord } from "../record.ts";
 import { RunCopies } from "./copies.ts";
 
@@ -29,6 +32,22 @@ export const filesInMemory = (
     runInputs: await runInputsOf(file, runs, signal),
     signInputs: undefined,
   }),
+});
+
+/** How a page that stores the sources of its tasks builds a run's inputs or its whole task again. */
+interface TaskSources {
+  inputsOf(run: LocalRun): Promise<SourceFolder | undefined>;
+  /** Needed for a run that was stored without its task. `consumer` is the key that ordered it. */
+  taskOf(run: LocalRun, consumer: Address, signal?: AbortSignal): Promise<PreparedTask | undefined>;
+}
+
+/** The files of a host that needs no copy of a task's inputs, because it can build them again. */
+export const filesFromSources = (copiesOf: (id: Hex) => RunCopies, sources: TaskSources): HostFiles => ({
+  ...filesInMemory(copiesOf),
+  saveInputs: async () => undefined,
+  dropInputs: async () => undefined,
+  loadInputs: (record) => sources.inputsOf(localRunOf(record)),
+  formerTask: (record, _, signal) => sources.taskOf(localRunOf(record), record.consumer, signal),
 });
 
 export function memoryHost(): Host {

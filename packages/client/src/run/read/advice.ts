@@ -4,6 +4,7 @@ import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
 import type { RunRecord } from "../record.ts";
+import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
 import { findCauseOfHang, findShortage, type Shortage } from "./log-causes.ts";
 
 /**
@@ -58,7 +59,9 @@ export function diagnose(failure: Failure): Advice | undefined {
   if ((kind === "failed" || kind === "idle") && incidents.some((one) => one.kind === "memory-kill"))
     return doubled("memory", spec.resources.memoryMiB);
   if (kind === "failed" || kind === "time-limit" || kind === "idle") {
-    const found = (kind === "failed" ? findShortage : findCauseOfHang)({ ...failure, incidents });
+    const evidence = { ...failure, incidents };
+    const found =
+      kind === "failed" ? findShortage(evidence) : (findCauseOfHang(evidence) ?? findLastWords(evidence));
     if (found !== undefined) return found.kind === "shm" ? moreSharedMemory(spec.resources) : found;
     return kind === "time-limit" ? doubled("duration", spec.duration + extendedSeconds) : undefined;
   }
@@ -69,6 +72,17 @@ export function diagnose(failure: Failure): Advice | undefined {
   return budget !== undefined && isOverBudget
     ? { kind: "budget", had: budget, suggested: 2n * budget }
     : undefined;
+}
+
+/** The shortages that a command does not survive in silence. */
+const FATAL_SHORTAGES: readonly string[] = ["gpu-memory", "gpu", "module", "login"];
+
+/** A command that hangs after an exception runs into its time limit, where more time would only cost more. */
+function findLastWords(evidence: Parameters<typeof findShortage>[0]): ReturnType<typeof findShortage> {
+  const { lines = [] } = lastErrorIn(evidence.log, evidence.incidents) ?? {};
+  const last = lines.findLast((line) => !OWN_NOTE.test(line)) ?? "";
+  const found = /^[\w.]+Error: /.test(last) ? findShortage({ ...evidence, log: last }) : undefined;
+  return found && FATAL_SHORTAGES.includes(found.kind) ? found : undefined;
 }
 
 /** Shared memory counts as memory, and gets half of it unless the task sets its size. */

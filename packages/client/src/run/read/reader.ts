@@ -17,6 +17,7 @@ import { acknowledgeResult, type SiteStatuses } from "../../data/final-checkpoin
 import type { ResultSink } from "../../data/sink.ts";
 import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
+import type { SavedWorkOptions } from "../../lease/resume/find-saved.ts";
 import type { LogEvent } from "../../lease/watch/logs.ts";
 import { watchRun } from "../../lease/watch/watch.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
@@ -29,6 +30,10 @@ import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account, AccountSigner } from "../account.ts";
+import { findRunThatWrote } from "../after/earlier-files.ts";
+import { diagnoseResume, type FailedResume } from "../failed-resume.ts";
+import { rotationWarningsOf } from "../health/current-trust.ts";
+import { bucketOf } from "../managed/bucket.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
 import type { RunOverview } from "../overview.ts";
@@ -40,6 +45,7 @@ import { type RunDetails, readDetails } from "./details.ts";
 import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
+import { readTraining, type Training } from "./training.ts";
 
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
 const LOG_TAIL_BYTES = 16_384;
@@ -57,6 +63,8 @@ export interface LogOptions {
 interface SourceOptions extends Pick<LogOptions, "onWarning"> {
   /** Reads only this machine's copies, and asks no provider. */
   readonly isLocalOnly?: boolean | undefined;
+  /** True if the user has deleted the result's folder, so that only the providers have the log. */
+  readonly isFolderMissing?: boolean | undefined;
 }
 
 export class RunReader {
@@ -89,6 +97,67 @@ export class RunReader {
   /** Returns the run's settings and origin, without its secrets. */
   note(): Promise<RunNote | undefined> {
     return readNote(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns the run together with those that it resumes. */
+  training(): Promise<Training> {
+    return readTraining(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns the run with a condition for each billed node that has lost trust. */
+  withCurrentTrust(): Promise<RunOverview> {
+    return withCurrentTrust(this.#account, this.run);
+  }
+
+  /** Names the secrets to rotate, because a node that knows them is revoked or blocked. */
+  rotationWarnings(): Promise<string[]> {
+    return rotationWarningsOf(this.#account, this.run);
+  }
+
+  /** Tells whether `run` is out of date. */
+  hasChanged(): Promise<boolean> {
+    return hasChanged(this.#account, this.run);
+  }
+
+  /** Tells whether the run has saved anything to resume from, without asking its providers. */
+  async hasSavedWork(): Promise<boolean> {
+    const { record } = this.run;
+    return record !== undefined && hasSavedWork(this.#account, record);
+  }
+
+  /** Returns the places that may hold the run's saves: its providers, this machine's copies and its bucket. */
+  saveSources(): Pick<SavedWorkOptions, "run" | "checkpoints" | "bucket"> {
+    const { record } = this.run;
+    const { files } = this.#account.host;
+    return {
+      run: record?.run ?? this.run,
+      checkpoints: record && files.checkpoints(record),
+      bucket: record?.run && bucketOf(files, record),
+    };
+  }
+
+  /** Returns the folder into which the result was downloaded, unless a later run has taken it. */
+  async resultFolder(): Promise<string | undefined> {
+    const { record } = this.run;
+    const copy = record?.isDelivered && (await this.#account.host.files.outputCopy(record));
+    return copy && copy.salt === record.run?.spec.salt ? record.folder : undefined;
+  }
+
+  /** Returns the folder into which the result has gone or will go, if the host has folders. */
+  destination(): string | undefined {
+    const { record } = this.run;
+    return record && (record.folder ?? this.#account.host.files.defaultFolder?.(record));
+  }
+
+  /** Finds the newest earlier run of the project that wrote a path which this run missed. */
+  async findWriter(path: string): ReturnType<typeof findRunThatWrote> {
+    const { record } = this.run;
+    return record && findRunThatWrote(this.#account, record, path);
+  }
+
+  /** Returns undefined unless the command failed as soon as it started with saved files. */
+  failedResume(): Promise<FailedResume | undefined> {
+    return diagnoseResume(this.#account, this.run, this.#signal);
   }
 
   /** Returns the run with its current leases, which change when it moves. */
@@ -151,10 +220,11 @@ export class RunReader {
     if (spec === undefined && leases[0] && !options.isLocalOnly)
       spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
     if (spec === undefined) return undefined;
-    const mayHaveHung = kind === "time-limit" || kind === "idle";
-    const incidents = kind === "failed" || mayHaveHung ? await this.incidents(options) : [];
-    const needsLog = kind === "failed" || incidents.some((one) => one.kind !== "failure");
-    const log = needsLog ? await this.#failureLog(incidents, options) : "";
+    const needsLog = kind === "failed" || kind === "time-limit" || kind === "idle";
+    const incidents = needsLog ? await this.incidents(options) : [];
+    // The limit that ended a run is known without its log, so a silent provider must not cost that advice.
+    const source = kind === "failed" ? options : { onWarning: () => undefined, ...options };
+    const log = needsLog ? await this.#failureLog(incidents, source) : "";
     const failure = { kind, spec, record, incidents, log, extendedSeconds: this.run.extendedSeconds };
     const advice = diagnose(failure);
     if (advice?.kind !== "host") return advice;
@@ -285,10 +355,11 @@ export class RunReader {
   }
 
   /** Reads the first worker's log from the delivered result, or else from the providers. */
-  async #firstLog({ isLocalOnly, onWarning }: SourceOptions, lastBytes?: number): Promise<string> {
+  async #firstLog(options: SourceOptions, lastBytes?: number): Promise<string> {
+    const { isLocalOnly, isFolderMissing, onWarning } = options;
     const { record, isSuperseded } = this.run;
     const saved = this.#savedOutput();
-    if (isLocalOnly || isSuperseded || (record?.isDelivered && saved.log))
+    if (isLocalOnly || isSuperseded || (record?.isDelivered && !isFolderMissing && saved.log))
       return (await saved.log?.(lastBytes)) ?? "";
     const decoder = new TextDecoder();
     let text = "";

@@ -1,6 +1,7 @@
 /** Presents a run together with the runs that it resumes as one training: one curve, one cost, and the settings that changed. */
 
 import { formatBytes, isDekuperError, type RunNote, thinned } from "@dekuper/protocol";
+import type { Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { Account } from "../account.ts";
 import { loadRun } from "../after/predecessor.ts";
@@ -36,26 +37,59 @@ export const trainingOf = (runs: readonly TrainingRun[]): Training => ({
 
 const NOTE_TIMEOUT_MS = 8_000;
 
-/** Follows a run back through those that it resumes. The list is complete unless the provider of another machine's run is silent. */
+/** Finds the listed run that has this order. */
+export const findRunByOrder = (
+  runs: readonly RunOverview[],
+  order: Hex | undefined,
+): RunOverview | undefined => runs.find(({ tasks }) => tasks.some(({ taskId }) => taskId === order));
+
+/** Runs on one kept machine share their order, which is all that a note names, so this machine's own knowledge comes first. */
+const resumedIdOf = ({ run, note }: TrainingRun): Hex | undefined => run.local?.resumes ?? note?.resumes;
+
+/** Finds the listed run that a run resumes. */
+export function findResumedIn(runs: readonly RunOverview[], later: TrainingRun): RunOverview | undefined {
+  const id = resumedIdOf(later);
+  const found = id && (runs.find(({ local }) => local?.id === id) ?? findRunByOrder(runs, id));
+  return found?.id === later.run.id ? undefined : found;
+}
+
+/**
+ * Follows a run back through those that it resumes, and returns them oldest first. A run whose note cannot be read is listed
+ * without its settings.
+ */
+export async function traceTraining(
+  last: RunOverview,
+  noteOf: (run: RunOverview) => Promise<RunNote | null | undefined>,
+  findResumed: (later: TrainingRun) => Promise<RunOverview | undefined> | RunOverview | undefined,
+): Promise<TrainingRun[]> {
+  const runs: TrainingRun[] = [];
+  let run: RunOverview | undefined = last;
+  // A note can claim to resume any run, also a later one.
+  while (run !== undefined && !runs.some((later) => later.run.id === run?.id)) {
+    const found: TrainingRun = { run, note: await noteOf(run).catch(() => undefined) }; // its provider may be silent
+    runs.unshift(found);
+    run = await findResumed(found);
+  }
+  return runs;
+}
+
+/** Reads a run's training from the chain and the providers. It is complete unless the provider of another machine's run is silent. */
 export async function readTraining(
   account: Account,
   last: RunOverview,
   signal?: AbortSignal,
 ): Promise<Training> {
-  const runs: TrainingRun[] = [];
-  let run: RunOverview | undefined = last;
-  // A note can claim to resume any run, also a later one.
-  while (run !== undefined && !runs.some((later) => later.run.id === run?.id)) {
-    const limited = AbortSignal.any([timeoutSignal(NOTE_TIMEOUT_MS), ...(signal ? [signal] : [])]);
-    // Without its note, a run is still shown, only not its settings.
-    const note: RunNote | undefined = await readNote(account, run, limited).catch(
-      () => void signal?.throwIfAborted(),
-    );
-    runs.unshift({ run, note });
-    const parent: RunNote["resumes"] = run.record?.resumes ?? note?.resumes;
-    // The chain may lack the order that a note names.
-    run = parent && (await loadRun(account, parent).catch(ifNotFound));
-  }
+  const limited = () => AbortSignal.any([timeoutSignal(NOTE_TIMEOUT_MS), ...(signal ? [signal] : [])]);
+  const runs = await traceTraining(
+    last,
+    (run) => readNote(account, run, limited()),
+    (later) => {
+      signal?.throwIfAborted();
+      const id = resumedIdOf(later);
+      // The chain may lack the order that a note names.
+      return id && loadRun(account, id).catch(ifNotFound);
+    },
+  );
   return trainingOf(runs);
 }
 
@@ -69,7 +103,7 @@ function changesBetween(earlier: TrainingRun | undefined, later: TrainingRun): C
   const changes = [...new Set([...before.keys(), ...after.keys()])]
     .map((setting) => ({ setting, from: before.get(setting), to: after.get(setting) }))
     .filter(({ from, to }) => from !== to);
-  const [old, now] = [earlier, later].map(({ run }) => run.record?.run?.inputs?.content);
+  const [old, now] = [earlier, later].map(({ run }) => run.local?.launched?.inputs?.content);
   return old && now && old !== now ? [...changes, { setting: FILES_SETTING, from: old, to: now }] : changes;
 }
 

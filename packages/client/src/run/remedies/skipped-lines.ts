@@ -1,5 +1,4 @@
-import type { Remedy } from "../advice.ts";
-import type { Failure } from "./failure.ts";
+import type { Failure, Remedy } from "./remedy.ts";
 
 /** Blames the last line that the pod saw fail to run, unless the log ends with an error about something else. */
 export function skippedLineRemedy({ incidents, error }: Failure): Remedy | undefined {

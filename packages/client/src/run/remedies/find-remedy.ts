@@ -1,34 +1,36 @@
 /**
- * Finds what cures a failure. A wrong remedy costs the user another paid run, so each is checked against this machine and the
- * market, and one that the run already had is never offered again.
+ * Finds what cures a failure. A wrong remedy costs the user another paid run, so each is checked against the user's machine and
+ * the market, and one that the run already had is never offered again.
  */
-import { existsSync } from "node:fs";
-import { delimiter, isAbsolute, join } from "node:path";
-import type { Advice } from "@dekuper/client";
-import { observationsOf } from "@dekuper/client/internal/progress";
 import { distributionOf, isStdlibModule, isWellKnownPackage } from "@dekuper/project/packages";
-import { parseMiB, RESERVED_ENV } from "@dekuper/protocol";
+import { anyPackage, formatAmount, formatSeconds, msg, onCommandLine, RESERVED_ENV } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { durationArgument, hasFlag, plainCommandOf } from "../../../base/command-line.ts";
-import { describeSetting } from "../../../output/caller-messages.ts";
-import { formatAmount, formatMiB, formatSeconds } from "../../../output/format.ts";
-import { REMEDY_SETTINGS, type Remedy } from "../advice.ts";
-import type { Failure } from "./failure.ts";
-import { excludedPathRemedy, fileRemedy, permissionRemedy, projectModuleRemedy } from "./files.ts";
+import { durationArgument } from "../../base/duration-text.ts";
+import { observationsOf } from "../read/observations.ts";
 import { closedHostRemedy, unreachableHostRemedy } from "./hosts.ts";
+import type { Failure, Remedy } from "./remedy.ts";
+import { gpuMemoryRemedy, gpuRemedy, sharedMemoryRemedy, sizeRemedy } from "./resources.ts";
 import { skippedLineRemedy } from "./skipped-lines.ts";
 
 /** Shorter names of modules are often one letter apart. */
 const MIN_MISSPELLED_LENGTH = 5;
 
 export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
-  const wasTried = ({ setting }: Remedy): boolean =>
-    setting !== undefined && hasFlag(failure.again, REMEDY_SETTINGS[setting.name].flag, setting.value);
+  const wasTried = ({ setting }: Remedy): boolean => setting !== undefined && failure.hadSetting(setting);
   const remedy = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
   if (remedy !== undefined && !wasTried(remedy)) return remedy;
-  const guess = remedy === undefined ? excludedPathRemedy(failure) : undefined;
-  return skippedLineRemedy(failure) ?? (guess && !wasTried(guess) ? guess : undefined);
+  const guess = remedy === undefined ? failure.clues?.excludedPath(failure) : undefined;
+  return skippedLineRemedy(failure) ?? (guess && !wasTried(guess) ? guess : unseenFileRemedy(failure));
 }
+
+/** Without a look at the user's files, nothing tells a misspelled path from one that was not uploaded. */
+const unseenFileRemedy = ({ advice, clues }: Failure): Remedy | undefined =>
+  advice?.kind === "file" && clues === undefined
+    ? {
+        cause: "The task did not find a file or a program.",
+        step: "check its name, and add the file by itself if git ignores it",
+      }
+    : undefined;
 
 async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
   const { advice, token } = failure;
@@ -55,10 +57,10 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
         cause: "Your balance was used up.",
         step: failure.isLab
           ? "ask the lab's founder for more credits"
-          : "add money with `dekuper account deposit AMOUNT`",
+          : msg`add money ${onCommandLine("with `dekuper account deposit AMOUNT`", "to your account")}`,
       };
     case "host":
-      return closedHostRemedy(advice, failure);
+      return closedHostRemedy(advice);
     case "unreachable-host":
       return unreachableHostRemedy("The command", advice, advice.isPrivate, failure.isLab);
     case "login":
@@ -70,74 +72,21 @@ async function diagnosedRemedy(failure: Failure): Promise<Remedy | undefined> {
     case "gpu":
       return gpuRemedy(failure);
     case "gpu-memory":
-      return {
-        cause: "The GPU's memory is full.",
-        step: `lower the batch size, or name a larger GPU in \`${describeSetting(failure, "gpu")}\``,
-      };
+      return gpuMemoryRemedy(failure);
     case "setup":
       return setupRemedy(failure);
     case "module":
       return moduleRemedy(advice.module, failure);
     case "file":
-      return (await programRemedy(failure)) ?? fileRemedy(advice.words, failure);
+      return (await programRemedy(failure)) ?? failure.clues?.missingFile(advice.words, failure);
   }
-}
-
-async function sizeRemedy(
-  { kind, had, suggested }: Extract<Advice, { kind: "memory" | "storage" | "duration" }>,
-  { machines }: Failure,
-): Promise<Remedy> {
-  const resource = kind === "memory" ? "memory" : "disk, with its packages and caches";
-  const cause = `It needs more than ${formatMiB(had)} of ${resource}.`;
-  const sizes = (await machines()).map((machine) =>
-    kind === "memory" ? machine.memoryMiB : machine.storageMiB,
-  );
-  const largest = sizes.length === 0 ? suggested : Math.max(...sizes);
-  const size = suggested <= largest ? suggested : largest - (largest % 1024);
-  return size > had
-    ? { cause, setting: { name: kind, value: formatMiB(size) } }
-    : { cause: `${cause} No machine of this market has more.`, step: `make it use less ${kind}` };
-}
-
-async function sharedMemoryRemedy(
-  { had, suggested, memory }: Extract<Advice, { kind: "shm" }>,
-  failure: Failure,
-): Promise<Remedy> {
-  const { shmMiB, memoryMiB } = failure.spec.resources;
-  const cause = `It needs more than ${formatMiB(had)} of shared memory (/dev/shm)${shmMiB ? "" : ", which is half of its memory"}.`;
-  const { setting } =
-    memory > memoryMiB
-      ? await sizeRemedy({ kind: "memory", had: memoryMiB, suggested: memory }, failure)
-      : {};
-  if (memory > memoryMiB && setting === undefined)
-    return {
-      cause: `${cause} No machine of this market has more memory.`,
-      step: "use fewer DataLoader workers or smaller batches, or raise `resources.shm` in a task file",
-    };
-  if (!shmMiB) return { cause, setting };
-  // The largest machine may have less than was suggested.
-  const size = suggested - (setting ? memory - parseMiB(setting.value) : 0);
-  const step = `set \`resources.shm\` to ${formatMiB(size)} in ${failure.file ?? "the task file"}`;
-  return { cause, step, setting, isStepEnough: true };
-}
-
-async function gpuRemedy({ spec, machines }: Failure): Promise<Remedy | undefined> {
-  const all = await machines();
-  if (all.length > 0 && all.every(({ gpus, isSimulated }) => gpus === 0 || isSimulated))
-    return {
-      cause: "The code needs a GPU, and this market has no real one.",
-      step: "make the code use the CPU",
-    };
-  return spec.resources.gpus > 0
-    ? undefined
-    : { cause: "The code needs a GPU.", setting: { name: "gpu", value: "1" } };
 }
 
 const CONNECTION_FAILURE =
   /unable to access|resolve host|tunnel|dns error|timed out|Connection (refused|reset)/i;
 
 async function setupRemedy(failure: Failure): Promise<Remedy> {
-  const { again, file, spec, error, record } = failure;
+  const { file, spec, error, setupFlags = [], reusedMachine } = failure;
   const cause = "The setup has failed, so the command did not start.";
   const found =
     (await programRemedy(failure)) ??
@@ -152,31 +101,28 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
       cause: "The setup could not reach a host, so the command did not start.",
       step: "look up the host in the log, and correct it or choose another provider",
     };
-  if (record.run?.round !== undefined && /\b(already|File) exists\b/.test(error?.lines.join("\n") ?? ""))
+  if (reusedMachine !== undefined && /\b(already|File) exists\b/.test(error?.lines.join("\n") ?? ""))
     return {
       cause: "The setup ran again on the kept machine, and found its own earlier files there.",
-      command: `dekuper stop ${record.run.taskId.slice(0, 10)}`,
+      command: `dekuper stop ${reusedMachine.slice(0, 10)}`,
     };
   const [listed] =
     /\b(requirements\S*\.txt|pyproject\.toml|environment\.ya?ml|setup\.py)\b/.exec(
       spec.setup?.match(/^# Installs .*/m)?.[0] ?? "",
     ) ?? [];
-  const flags = ["--with", "--extra", "--apt", "--setup"].filter((flag) => hasFlag(again, flag));
-  const places = [listed ?? (file && `\`setup\` in ${file}`) ?? [], flags].flat();
+  const places = [listed ?? (file && `\`setup\` in ${file}`) ?? [], setupFlags].flat();
   return { cause, step: `correct ${places.join(" or ") || "the project's package files"}` };
 }
 
 async function moduleRemedy(module: string, failure: Failure): Promise<Remedy | undefined> {
   if (module === "dekuper")
     return {
-      cause: "Python finds dekuper by PYTHONPATH, unless the provider must upgrade.",
+      cause: "Python finds dekuper by PYTHONPATH.",
       step: "end the command's PYTHONPATH with `:$PYTHONPATH`",
     };
   const cause = `Python lacks ${module}.`;
-  const { flag, argument } = REMEDY_SETTINGS.with;
-  const given = failure.isPython ? `${argument}=["PACKAGE"]` : `${flag} PACKAGE`;
   return (
-    projectModuleRemedy(module, failure) ??
+    failure.clues?.projectModule(module, failure) ??
     misspellingRemedy(module, failure) ??
     (await packageRemedy({ module }, cause, failure)) ??
     // A library may name the package of its optional dependency.
@@ -185,14 +131,14 @@ async function moduleRemedy(module: string, failure: Failure): Promise<Remedy | 
       ? { cause, step: "use a Python that has this module, or update the code" }
       : {
           cause,
-          step: `name the package that provides it, in your requirements or with \`${given}\``,
+          step: msg`name the package that provides it, in your requirements or with ${anyPackage()}`,
           isStepEnough: true,
         })
   );
 }
 
 /** Notices swapped, doubled and dropped letters. On a public index, such a name is missing or a typosquatter's. */
-function misspellingRemedy(module: string, { folder }: Failure): Remedy | undefined {
+function misspellingRemedy(module: string, { clues }: Failure): Remedy | undefined {
   if (module.length < MIN_MISSPELLED_LENGTH || isWellKnownPackage(module)) return undefined;
   const meant = [...module, ""]
     .flatMap((letter, at) => {
@@ -203,7 +149,7 @@ function misspellingRemedy(module: string, { folder }: Failure): Remedy | undefi
         ...[..."abcdefghijklmnopqrstuvwxyz"].map((dropped) => before + dropped + letter + after),
       ];
     })
-    .find((name) => name !== module && (isWellKnownPackage(name) || existsSync(join(folder, `${name}.py`))));
+    .find((name) => name !== module && (isWellKnownPackage(name) || clues?.hasModule(name)));
   return meant === undefined
     ? undefined
     : {
@@ -234,16 +180,13 @@ async function programRemedy(failure: Failure): Promise<Remedy | undefined> {
   // A script that went on after a missing program may have failed for another reason.
   const program = logged?.slice(1).find(Boolean) ?? (error?.isRecognized ? undefined : observed[0]);
   if (program === undefined) return undefined;
-  const { PATH = "", HOME } = failure.shell;
-  const isInstalledHere = PATH.split(delimiter).some(
-    (folder) => isAbsolute(folder) && !folder.startsWith(`${HOME}/`) && existsSync(join(folder, program)),
-  );
+  const isInstalledHere = failure.clues?.hasProgram(program) === true;
   return packageRemedy({ program, isInstalledHere }, `The image has no \`${program}\`.`, failure);
 }
 
-const passVariable = (name: string, cause: string, { shell }: Failure): Remedy => ({
+const passVariable = (name: string, cause: string, { clues }: Failure): Remedy => ({
   cause,
-  step: shell[name] === undefined ? `export ${name}` : undefined,
+  step: clues?.hasVariable(name) === false ? `export ${name}` : undefined,
   setting: { name: "env", value: name },
 });
 
@@ -270,11 +213,10 @@ function variableRemedy(failure: Failure): Remedy | undefined {
     : passVariable(name, cause, failure);
 }
 
-function answerRemedy({ again, isPython }: Failure): Remedy {
+function answerRemedy({ typedCommand: command = "" }: Failure): Remedy {
   const cause = "The command asks a question, and a run has no keyboard.";
-  const command = plainCommandOf(again).join(" ");
   // Inside a pipeline, a bare script would lose its interpreter, and a secret's variable its value.
-  const isPipeable = !isPython && /^[\w-]+(\.\d+)? [^$]+$/.test(command);
+  const isPipeable = /^[\w-]+(\.\d+)? [^$]+$/.test(command);
   return isPipeable
     ? { cause, step: "replace y with your answer", script: `echo y | ${command}` }
     : { cause, step: "replace `input()` in the code with your answer" };
@@ -293,10 +235,11 @@ function olderReleaseRemedy(message: string): Remedy | undefined {
   };
 }
 
-/** Looks for the causes that the SDK's diagnosis does not know. */
+/** Looks for the causes that `diagnose` does not know. */
 async function remedyFromError(failure: Failure): Promise<Remedy | undefined> {
   const { error, advice } = failure;
-  const found = variableRemedy(failure) ?? permissionRemedy(failure) ?? (await programRemedy(failure));
+  const found =
+    variableRemedy(failure) ?? failure.clues?.permission(failure) ?? (await programRemedy(failure));
   if (found !== undefined || error === undefined || advice?.kind === "module") return found;
   if (/^EOFError: EOF when reading a line/.test(error.message)) return answerRemedy(failure);
   if (

@@ -1,22 +1,21 @@
 /** Remedies for hosts that the task could not reach. */
-import type { Advice } from "@dekuper/client";
-import type { RefusedHost } from "@dekuper/client/internal/progress";
-import { describeSetting } from "../../../output/caller-messages.ts";
-import type { Remedy } from "../advice.ts";
-import type { Failure } from "./failure.ts";
+import { msg, onCommandLine, setting } from "@dekuper/protocol";
+import type { Advice } from "../read/advice.ts";
+import type { RefusedHost } from "../read/observations.ts";
+import type { Remedy } from "./remedy.ts";
 
 const HTTPS_PORT = 443;
 
-export function closedHostRemedy({ hosts }: Extract<Advice, { kind: "host" }>, failure: Failure): Remedy {
-  const [setting, ...more] = hosts.map((value) => ({ name: "network", value }) as const);
-  if (setting === undefined)
+export function closedHostRemedy({ hosts }: Extract<Advice, { kind: "host" }>): Remedy {
+  const [first, ...more] = hosts.map((value) => ({ name: "network", value }) as const);
+  if (first === undefined)
     return {
       cause: "The task may not reach the Internet, and its error does not say which host it needs.",
-      step: `name that host with \`${describeSetting(failure, "network", "HOST")}\``,
+      step: msg`name that host with ${setting("network", "`network`", ["HOST"])}`,
       isStepEnough: true,
     };
-  const closed = setting.value === "*" ? "an IP address unless it allows all hosts" : hosts.join(" or ");
-  return { cause: `The task may not reach ${closed}.`, setting, more };
+  const closed = first.value === "*" ? "an IP address unless it allows all hosts" : hosts.join(" or ");
+  return { cause: `The task may not reach ${closed}.`, setting: first, more };
 }
 
 /** `who` is the subject of the cause. */
@@ -36,7 +35,7 @@ export function unreachableHostRemedy(
   return isPrivate
     ? {
         cause: `${who} could not reach ${host}, which has a private address at this provider.`,
-        step: `ask the provider to add ${entry} to \`internet.privateHosts\` (restart a local market with \`--private-host ${entry}\`)`,
+        step: msg`ask the provider to add ${entry} to \`internet.privateHosts\`${onCommandLine(` (restart a local market with \`--private-host ${entry}\`)`)}`,
       }
     : {
         cause: `${who} could not reach ${entry}, which has no address at this provider that tasks may use.`,

@@ -1,10 +1,44 @@
-/** Remedies for paths that the task could not use. They come from a look at this machine and at earlier runs. */
+/** The remedies that come from a look at this machine and at earlier runs, mostly for paths that the task could not use. */
 import { existsSync, globSync, readFileSync, type Stats, statSync } from "node:fs";
 import { basename, delimiter, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { isKeyPath } from "@dekuper/project/secrets";
-import { shellQuote } from "../../../base/invocation.ts";
-import type { Remedy } from "../advice.ts";
-import type { Failure } from "./failure.ts";
+import { shellQuoted } from "@dekuper/project/shell";
+import type { Origin } from "../run/record.ts";
+import type { Failure, LocalClues, Remedy } from "../run/remedies/remedy.ts";
+
+/** Where a failed run was launched. */
+export interface Workspace {
+  /** The folder in which the run is repeated. The paths of a remedy are relative to it. */
+  readonly folder: string;
+  readonly origin: Origin;
+  readonly excludedPaths: readonly string[];
+  /** True if the run was resumed or reached a step, so that it must have had its inputs. */
+  readonly hasTrained: boolean;
+  /** The user's variables. */
+  readonly shell: NodeJS.Dict<string>;
+  /** Finds the newest earlier run that wrote a path of the log. */
+  findWriter(path: string): Promise<{ readonly name: string; readonly path: string } | undefined>;
+}
+
+type LocalFailure = Failure & Workspace;
+
+export function localCluesIn(workspace: Workspace): LocalClues {
+  const { folder, shell } = workspace;
+  const here = (failure: Failure): LocalFailure => ({ ...failure, ...workspace });
+  const isSystemFolder = (path: string): boolean => isAbsolute(path) && !path.startsWith(`${shell.HOME}/`);
+  return {
+    missingFile: (words, failure) => fileRemedy(words, here(failure)),
+    projectModule: (module, failure) => projectModuleRemedy(module, here(failure)),
+    permission: (failure) => permissionRemedy(here(failure)),
+    excludedPath: (failure) => excludedPathRemedy(here(failure)),
+    hasModule: (name) => existsSync(join(folder, `${name}.py`)),
+    hasProgram: (name) =>
+      (shell.PATH ?? "")
+        .split(delimiter)
+        .some((path) => isSystemFolder(path) && existsSync(join(path, name))),
+    hasVariable: (name) => shell[name] !== undefined,
+  };
+}
 
 const POD_FOLDER = /^\/(input|workspace)\//;
 /** Both machines have these, and an error names them for other reasons. */
@@ -21,16 +55,16 @@ const isWithin = (path: string, folder: string): boolean => `${path}${sep}`.star
 const statOf = (path: string): Stats | undefined => (existsSync(path) ? statSync(path) : undefined);
 
 /** Returns the local folders that a relative path of the log may start from. */
-function foldersOf({ record: { origin } }: Failure): string[] {
+function foldersOf({ origin }: LocalFailure): string[] {
   return [...new Set([origin.startedIn, origin.project, origin.root])].filter(
     (folder) => folder !== undefined,
   );
 }
 
 /** Offers to upload a local path that was excluded. */
-function uploadRemedy(local: string, { record: { origin, task }, folder }: Failure): Remedy | undefined {
+function uploadRemedy(local: string, { origin, excludedPaths, folder }: LocalFailure): Remedy | undefined {
   const excluded = [origin.project, origin.root]
-    .flatMap((base) => (base && task?.leftOut?.map((path) => join(base, path))) || [])
+    .flatMap((base) => (base && excludedPaths.map((path) => join(base, path))) || [])
     .find((one) => isWithin(local, one));
   if (excluded === undefined) return undefined;
   const value = relative(folder, excluded);
@@ -48,10 +82,10 @@ function uploadRemedy(local: string, { record: { origin, task }, folder }: Failu
  * A folder that git ignores arrives empty, so code that lists it fails later, with an error that names no path. This blames an
  * excluded path that a file of the traceback names.
  */
-export function excludedPathRemedy(failure: Failure): Remedy | undefined {
-  const { error, record, folder } = failure;
-  const { root = folder } = record.origin;
-  if (record.resumes !== undefined || record.end?.reached?.step !== undefined) return undefined;
+function excludedPathRemedy(failure: LocalFailure): Remedy | undefined {
+  const { error, origin, excludedPaths, hasTrained, folder } = failure;
+  const { root = folder } = origin;
+  if (hasTrained) return undefined;
   const code = (error?.lines ?? [])
     .flatMap(
       (line) => /^(?:\[\w+\]: )? *File "(?:\/input\/|\/workspace\/)?(\w[^"]*\.py)"/.exec(line)?.[1] ?? [],
@@ -62,15 +96,14 @@ export function excludedPathRemedy(failure: Failure): Remedy | undefined {
   const names = code
     .filter((line) => !WRITE.test(line))
     .flatMap((line) => [...line.matchAll(/(?<!\[)["'](?:\.\/)?([\w./-]+)/g)].map(([, name = ""]) => name));
-  const named = record.task?.leftOut?.find(
+  const named = excludedPaths.find(
     (path) => !UNLIKELY_INPUT.test(path) && names.some((name) => `${name}/`.startsWith(`${path}/`)),
   );
   const remedy = named === undefined ? undefined : uploadRemedy(join(root, named), failure);
   return remedy?.setting ? { ...remedy, cause: `Likely, but not certain: ${remedy.cause}` } : undefined;
 }
 
-/** `words` are those of the error, any of which may be the missing path. */
-export async function fileRemedy(words: readonly string[], failure: Failure): Promise<Remedy | undefined> {
+async function fileRemedy(words: readonly string[], failure: LocalFailure): Promise<Remedy | undefined> {
   const message = failure.error?.message ?? "";
   // The first word of `run.sh: line 2: …` is who complains, and not what is missing.
   const paths = [...new Set(words)].filter((word) => /\w/.test(word) && !message.startsWith(`${word}: `));
@@ -94,9 +127,9 @@ export async function fileRemedy(words: readonly string[], failure: Failure): Pr
   return undefined;
 }
 
-function localFileRemedy(path: string, isLikely: boolean, failure: Failure): Remedy | undefined {
-  const { folder, file, record } = failure;
-  const { root = folder } = record.origin;
+function localFileRemedy(path: string, isLikely: boolean, failure: LocalFailure): Remedy | undefined {
+  const { folder, file, origin } = failure;
+  const { root = folder } = origin;
   const local = foldersOf(failure)
     .map((base) => resolve(base, path))
     .find(existsSync);
@@ -130,7 +163,10 @@ function localFileRemedy(path: string, isLikely: boolean, failure: Failure): Rem
 }
 
 /** Recognizes a write into a folder that does not exist. */
-function outputFolderRemedy(path: string | undefined, { error, folder, file }: Failure): Remedy | undefined {
+function outputFolderRemedy(
+  path: string | undefined,
+  { error, folder, file }: LocalFailure,
+): Remedy | undefined {
   const named = MISSING_PARENT.exec(error?.message ?? "")
     ?.slice(1)
     .find(Boolean);
@@ -139,14 +175,14 @@ function outputFolderRemedy(path: string | undefined, { error, folder, file }: F
   const cause = `The folder ${parent} does not exist.`;
   const wouldBeUploaded = file === undefined && /^\w/.test(parent) && !existsSync(join(folder, parent));
   return wouldBeUploaded
-    ? { cause, command: `mkdir -p ${shellQuote(parent)}` }
+    ? { cause, command: `mkdir -p ${shellQuoted(parent)}` }
     : { cause, step: "make the code create it" };
 }
 
 /** Handles a module of the project itself, which must never be looked for on an index. */
-export function projectModuleRemedy(module: string, failure: Failure): Remedy | undefined {
-  const { folder, file, spec, error, record } = failure;
-  const { root = folder } = record.origin;
+function projectModuleRemedy(module: string, failure: LocalFailure): Remedy | undefined {
+  const { folder, file, spec, error, origin } = failure;
+  const { root = folder } = origin;
   const scripts = (error?.lines ?? []).flatMap(
     (line) => /^ *File "\/(?:input|workspace)\/(.+)\/[^/]+"/.exec(line)?.[1] ?? [],
   );
@@ -168,7 +204,7 @@ export function projectModuleRemedy(module: string, failure: Failure): Remedy | 
 }
 
 /** Handles a module that Python finds here through a folder of the user's PYTHONPATH. */
-function pythonPathRemedy(module: string, { shell, folder, spec }: Failure): Remedy | undefined {
+function pythonPathRemedy(module: string, { shell, folder, spec }: LocalFailure): Remedy | undefined {
   const local = (shell.PYTHONPATH?.split(delimiter) ?? [])
     .filter((entry) => entry !== "" && !/(site|dist)-packages$/.test(entry))
     .flatMap((entry) => [resolve(folder, entry, `${module}.py`), resolve(folder, entry, module)])
@@ -190,7 +226,7 @@ const holdsCode = (path: string): boolean =>
       !existsSync(join(path, "pyproject.toml"));
 
 /** Recognizes a script of the project that is not executable. */
-export function permissionRemedy({ error, incidents, folder }: Failure): Remedy | undefined {
+function permissionRemedy({ error, incidents, folder }: LocalFailure): Remedy | undefined {
   const logged = /([^\s:"']+)"?: [Pp]ermission denied|Permission denied: '(.+)'/.exec(error?.message ?? "");
   const observed = incidents.flatMap(
     (one) => (one.kind === "not-run" && one.reason === "not-executable" && one.program) || [],
@@ -200,5 +236,5 @@ export function permissionRemedy({ error, incidents, folder }: Failure): Remedy 
     return undefined;
   const facts = statOf(resolve(folder, path));
   if (!facts?.isFile() || (facts.mode & 0o100) !== 0) return undefined;
-  return { cause: `${path} is not executable.`, command: `chmod +x ${shellQuote(path)}` };
+  return { cause: `${path} is not executable.`, command: `chmod +x ${shellQuoted(path)}` };
 }

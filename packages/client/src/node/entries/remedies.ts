@@ -1,0 +1,1 @@
+export { localCluesIn } from "../local-clues.ts";
