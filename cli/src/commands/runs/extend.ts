@@ -127,16 +127,16 @@ async function confirmExtension(
   context: CommandContext,
   what: string,
   name: string,
-  { more, atMost, budget, shortfall }: ExtensionProposal,
+  { more, atMost, budget, isAboveBudget, shortfall }: ExtensionProposal,
   isAgreed: boolean,
 ): Promise<void> {
   const { out } = context;
   const { token } = await context.session();
   const money = (amount: bigint) => formatCost(amount, token);
   if (shortfall !== undefined) out.warn(describeShortfall(shortfall, token));
-  if (budget === null || (budget !== undefined && atMost > budget)) {
+  if (budget === null || isAboveBudget) {
     const limit =
-      budget === null ? "this machine does not know its budget" : `its budget is ${money(budget)}`;
+      typeof budget === "bigint" ? `its budget is ${money(budget)}` : "this machine does not know its budget";
     const words = `${name} could then cost ${money(atMost)}, and ${limit}.`;
     if (out.isInteractive || context.options.yes === true) return context.confirm(`${words}\nExtend it?`);
     throw new DekuperError("USAGE", words, {

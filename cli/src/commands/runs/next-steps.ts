@@ -8,6 +8,7 @@ import { formatUnits } from "viem";
 import { withFlag, withScript } from "../../base/command-line.ts";
 import type { NextStep } from "../../output/terminal.ts";
 import { describeFileEdit, describeStep, REMEDY_SETTINGS, type Rerun } from "./advice.ts";
+import { budgetAfter } from "@dekuper/client/internal/offers";
 
 /** Long enough to look around and try a fix. */
 const DEBUG_KEEP_SECONDS = 900;
@@ -73,7 +74,7 @@ export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep
 /** Returns the budget that a longer lease needs, rounded up to a hundredth, if the run's own would refuse it. */
 function raisedBudgetFor(next: TaskSpec, { spec, budget, ratePerHour, token }: EndedRun): string | undefined {
   const needed = costOf(ratePerHour, leaseSeconds(next));
-  if (budget === undefined || needed <= budget || leaseSeconds(next) <= leaseSeconds(spec)) return undefined;
+  if (budgetAfter(budget).allows(needed) || leaseSeconds(next) <= leaseSeconds(spec)) return undefined;
   const cent = 10n ** BigInt(Math.max(0, token.decimals - 2));
   return formatUnits((needed / cent + 1n) * cent, token.decimals);
 }

@@ -42,7 +42,7 @@ export async function diagnoseResume(
 }
 
 /** Tells whether a run's command failed right after a restart or resume, without completing another save. */
-export async function hasFailedToResume(
+async function hasFailedToResume(
   account: Account,
   run: RunOverview,
   signal?: AbortSignal,

@@ -8,8 +8,8 @@ import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import type { TrialValues } from "../task/trials.ts";
+import { budgetOf, chosenBudgetOf } from "./budget.ts";
 import {
-  budgetOf,
   isOpenRequest,
   type Origin,
   type Phase,
@@ -93,9 +93,6 @@ export interface LocalRun {
   readonly isFinished: boolean;
 }
 
-const amountOf = (text: string | bigint | undefined): bigint | undefined =>
-  text === undefined ? undefined : BigInt(text);
-
 function controlOf({ controller }: RunRecord): LocalRun["control"] {
   if (controller === undefined || controller.goneAt !== undefined) return "local";
   return controller.toldAt === undefined ? "starting" : "controller";
@@ -115,10 +112,10 @@ export function localRunOf(record: RunRecord): LocalRun {
       position: trial.position ?? trial.number,
       replica: trial.replica,
     },
-    submitted: task && { spec: task.spec, budget: amountOf(task.budget), excludedPaths: task.leftOut ?? [] },
+    submitted: task && { spec: task.spec, budget: chosenBudgetOf(record), excludedPaths: task.leftOut ?? [] },
     launched: record.run,
-    budget: budgetOf(record) ?? amountOf(task?.budget ?? terms?.budget),
-    agreedRate: amountOf(terms?.ratePerHour),
+    budget: budgetOf(record),
+    agreedRate: terms?.ratePerHour === undefined ? undefined : BigInt(terms.ratePerHour),
     wait: { awaited: describeAwaited(record), refusal: retry?.error, isPreempted: isPreempted(record) },
     control: controlOf(record),
     isOrdering: pending !== undefined,

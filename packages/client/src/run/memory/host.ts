@@ -11,7 +11,7 @@ import type { RunRecord } from "../record.ts";
 import { RunCopies } from "./copies.ts";
 
 /** The part of a host that gives a page its own copies of each run's output and checkpoints, so that the run can outlive its provider. */
-export const filesInMemory = (
+const filesInMemory = (
   copiesOf: (id: Hex) => RunCopies,
 ): Omit<HostFiles, "saveInputs" | "loadInputs" | "dropInputs"> => ({
   arePrivate: true,

@@ -3,6 +3,7 @@
 import { MAX_RUN_SECONDS, type TaskSpec } from "@dekuper/protocol";
 import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
+import { budgetOf } from "../budget.ts";
 import type { RunRecord } from "../record.ts";
 import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
 import { findCauseOfHang, findShortage, type Shortage } from "./log-causes.ts";
@@ -28,7 +29,7 @@ export interface Failure {
   readonly spec: Pick<TaskSpec, "resources" | "network" | "duration"> & Partial<Pick<TaskSpec, "env">>;
   /** The end of the log. */
   readonly log: string;
-  readonly record?: Pick<RunRecord, "run" | "retries" | "end"> | undefined;
+  readonly record?: RunRecord | undefined;
   /** What the pods have observed. Default: those of the record. */
   readonly incidents?: readonly Incident[] | undefined;
   /** The hosts of the default package index, if this machine knows them. */
@@ -65,7 +66,7 @@ export function diagnose(failure: Failure): Advice | undefined {
     if (found !== undefined) return found.kind === "shm" ? moreSharedMemory(spec.resources) : found;
     return kind === "time-limit" ? doubled("duration", spec.duration + extendedSeconds) : undefined;
   }
-  const budget = record?.run?.budget;
+  const budget = record && budgetOf(record);
   const isOverBudget = Object.values(record?.retries ?? {}).some(
     ({ error }) => error.details.limit === "budget",
   );

@@ -6,7 +6,7 @@
  * other machines too, creates no record, and never becomes a run's supervisor.
  */
 
-import type { RunNote } from "@dekuper/protocol";
+import { type RunNote, hasSavedWork } from "@dekuper/protocol";
 import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
@@ -32,7 +32,7 @@ import { askStatus } from "../../transport/status.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import { findRunThatWrote } from "../after/earlier-files.ts";
 import { diagnoseResume, type FailedResume } from "../failed-resume.ts";
-import { rotationWarningsOf } from "../health/current-trust.ts";
+import { rotationWarningsOf, withCurrentTrust } from "../health/current-trust.ts";
 import { bucketOf } from "../managed/bucket.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
@@ -46,6 +46,7 @@ import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
 import { readTraining, type Training } from "./training.ts";
+import { hasChanged } from "./changes.ts";
 
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
 const LOG_TAIL_BYTES = 16_384;

@@ -51,7 +51,7 @@ async function advice(
     ...own,
   } as never;
   const record = {
-    run: { spec, budget: 2_500_000n },
+    task: { budget: "2500000" },
     wishes: [],
     retries: { replace: { error: { details } } },
   };
