@@ -1,6 +1,7 @@
 /** Decides what `next:` says after a run. It never offers a command that would fail in the same way as a cure. */
 import type { EndKind } from "@dekuper/client";
 import type { TokenInfo } from "@dekuper/client/internal/account";
+import { budgetAfter } from "@dekuper/client/internal/offers";
 import type { Remedy } from "@dekuper/client/internal/remedies";
 import { durationArgument } from "@dekuper/client/internal/time";
 import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
@@ -8,7 +9,6 @@ import { formatUnits } from "viem";
 import { withFlag, withScript } from "../../base/command-line.ts";
 import type { NextStep } from "../../output/terminal.ts";
 import { describeFileEdit, describeStep, REMEDY_SETTINGS, type Rerun } from "./advice.ts";
-import { budgetAfter } from "@dekuper/client/internal/offers";
 
 /** Long enough to look around and try a fix. */
 const DEBUG_KEEP_SECONDS = 900;

@@ -42,11 +42,7 @@ export async function diagnoseResume(
 }
 
 /** Tells whether a run's command failed right after a restart or resume, without completing another save. */
-async function hasFailedToResume(
-  account: Account,
-  run: RunOverview,
-  signal?: AbortSignal,
-): Promise<boolean> {
+async function hasFailedToResume(account: Account, run: RunOverview, signal?: AbortSignal): Promise<boolean> {
   const { kind, briefRestart } = run.record?.end ?? {};
   if (kind !== "failed" || briefRestart === undefined) return false;
   const saved = await findWorkSavedBy(account, run, { signal });

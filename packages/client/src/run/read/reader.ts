@@ -6,8 +6,7 @@
  * other machines too, creates no record, and never becomes a run's supervisor.
  */
 
-import { type RunNote, hasSavedWork } from "@dekuper/protocol";
-import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, type RunNote, type RunStatus } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchIncidents } from "../../data/fetch-incidents.ts";
@@ -38,15 +37,16 @@ import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
 import type { RunOverview } from "../overview.ts";
 import { isLaunchedHere, type RunEnd, type RunRecord } from "../record.ts";
+import { hasSavedWork } from "../saved-work.ts";
 import { withSignedEnd } from "../steps/finish.ts";
 import { shortIdOf } from "../submission.ts";
 import { type Advice, diagnose } from "./advice.ts";
+import { hasChanged } from "./changes.ts";
 import { type RunDetails, readDetails } from "./details.ts";
 import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
 import { readTraining, type Training } from "./training.ts";
-import { hasChanged } from "./changes.ts";
 
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
 const LOG_TAIL_BYTES = 16_384;
