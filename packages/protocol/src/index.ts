@@ -18,6 +18,7 @@ export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.t
 export { inParallel } from "./base/in-parallel.ts";
 export {
   allowKinds,
+  anyPackage,
   inTaskFile,
   locationPrefix,
   type Mention,

@@ -18,11 +18,6 @@ export { fetchFilesAfterSnapshot } from "../lease/resume/fetch-earlier.ts";
 export { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
 export { describeSkippedFile, type SkippedEntry } from "../model/skipped-files.ts";
 export { type ListedFile, listingSink, MAX_COPY_BYTES, RunCopies } from "../run/memory/copies.ts";
+export { filesFromSources } from "../run/memory/host.ts";
 export { describeSparedFiles } from "../run/steps/finish.ts";
-export {
-  awaitsCollection,
-  findResultsToCollect,
-  findUnfetchedResults,
-  type UnfetchedResult,
-} from "../run/unfetched.ts";
-export { recordVolumeRemoval } from "../run/volume-records.ts";
+export type { UnfetchedResult } from "../run/unfetched.ts";

@@ -29,5 +29,5 @@ export {
   type TrustEdit,
   type UserTrust,
 } from "../model/user-trust.ts";
-export { recordedChoiceOf, rotationWarningsOf, withCurrentTrust } from "../run/health/current-trust.ts";
+export { recordedChoiceOf } from "../run/health/current-trust.ts";
 export { trustOf } from "../transport/trust-gate.ts";
