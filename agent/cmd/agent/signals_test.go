@@ -21,10 +21,13 @@ def fork_worker():
     reader, writer = os.pipe()
     if os.fork() == 0:
         signal.signal(signal.SIGTERM, lambda *_: os._exit(1))
-        os.write(writer, b"!")
-        time.sleep(600)
+        try:
+            os.write(writer, b"!")
+            time.sleep(600)
+        finally:
+            os._exit(0)
     os.read(reader, 1)
-    signal.signal(signal.SIGCHLD, lambda *_: os.waitpid(-1, os.WNOHANG)[0] and os._exit(9))
+    signal.signal(signal.SIGCHLD, lambda *_: os.waitpid(-1, os.WNOHANG)[1] and os._exit(9))
 def block(kind):
     libc, lock = ctypes.CDLL(None), ctypes.create_string_buffer(64)
     getattr(libc, f"pthread_{kind}_init")(lock, 0)
@@ -107,6 +110,11 @@ func TestAStopLetsEachProcessSaveOnTheSignalThatItHandles(t *testing.T) {
 		"with a DataLoader's worker": {`python3 train.py 'fork_worker()'`, savedOn("SIGINT")},
 		"under torchrun":             {`python3 torchrun train.py && echo evaluated`, savedOn("SIGINT")},
 		"on SIGTERM under torchrun":  {`python3 torchrun train.py 'on("SIGTERM")'`, savedOn("SIGTERM")},
+		"under all of these":         {`perl forward.pl python3 torchrun train.py 'fork_worker()' | tee log && echo evaluated`, savedOn("SIGINT")},
+		"on SIGTERM under all":       {`perl forward.pl python3 torchrun train.py 'on("SIGTERM")' 'fork_worker()' | tee log && echo evaluated`, savedOn("SIGTERM")},
+		"on SIGTERM under a wrapper": {`perl forward.pl python3 train.py 'on("SIGTERM")'`, savedOn("SIGTERM")},
+		"on SIGTERM with a worker":   {`python3 train.py 'on("SIGTERM")' 'fork_worker()'`, savedOn("SIGTERM")},
+		"under a trap that forwards": {`bash -c 'trap "kill \$! 2>/dev/null" TERM; python3 torchrun train.py "on(\"SIGTERM\")" & wait'`, savedOn("SIGTERM")},
 		"in a trap of bash":          {`bash trap.sh; echo evaluated`, "trapped\n"},
 		"in a trap of sh":            {`sh trap.sh; echo evaluated`, "trapped\n"},
 		"if it ignores SIGINT":       {`exec python3 train.py 'signal.signal(signal.SIGINT, signal.SIG_IGN)'`, ""},
@@ -248,6 +256,7 @@ func TestASlurmJobSavesOnItsSignal(t *testing.T) {
 	}{
 		"its tasks":       {early(false), `srun python3 train.py 'on("SIGUSR1")'; echo evaluated`, savedOn("SIGUSR1")},
 		"its batch shell": {early(true), `trap 'echo trapped; kill -USR1 $!; wait; exit' USR1; srun python3 train.py 'on("SIGUSR1")' & wait`, "trapped\n" + savedOn("SIGUSR1")},
+		"SIGTERM":         {nil, `srun python3 torchrun train.py 'on("SIGTERM")' 'fork_worker()'; echo evaluated`, savedOn("SIGTERM")},
 		"Ctrl-C":          {nil, `srun python3 train.py; echo evaluated`, savedOn("SIGINT")},
 	} {
 		t.Run(name, func(t *testing.T) {

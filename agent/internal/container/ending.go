@@ -114,16 +114,9 @@ func (e *ending) end() {
 		if e.hasLostPeer.Load() {
 			e.blocked = newBlockedWatch(plan, all)
 		}
-		for i, next := range plan {
-			own := workersOf(next.to, all)
-			if len(own) == 0 || e.saveLimit <= torchrunKillDelay {
-				continue
-			}
-			if next.signal == syscall.SIGINT {
+		for _, next := range plan {
+			if own := workersOf(next.to, all); len(own) > 0 && next.signal == syscall.SIGINT && e.saveLimit > torchrunKillDelay {
 				launchers, workers = append(launchers, next.to), append(workers, own...)
-			} else {
-				terminateGroupsOf(own)
-				plan[i].after = append(next.after, own...)
 			}
 		}
 		return plan
@@ -166,9 +159,23 @@ func (e *ending) awaitReceivers() {
 	})
 }
 
+// planFor returns the deliveries for the processes in these groups. torchrun would pass SIGTERM on to its workers'
+// whole groups, and kill them after torchrunKillDelay. So they get a plan of their own, and torchrun waits for them.
 func planFor(all []*observed, groups []int) []delivery {
 	members := filter(all, func(p *observed) bool { return slices.Contains(groups, p.groupID) })
-	return planEnding(members, func(p *observed) []*observed { return workersOf(p, all) })
+	plan := planEnding(members, func(p *observed) []*observed { return workersOf(p, all) })
+	var workerGroups []int
+	for i, next := range plan {
+		if next.signal == syscall.SIGTERM {
+			for _, worker := range workersOf(next.to, all) {
+				plan[i].after, workerGroups = append(plan[i].after, worker), append(workerGroups, worker.pid)
+			}
+		}
+	}
+	if len(workerGroups) == 0 {
+		return plan
+	}
+	return append(plan, planFor(all, workerGroups)...)
 }
 
 func isSpecial(next delivery) bool { return next.signal != syscall.SIGTERM || len(next.after) > 0 }
@@ -204,14 +211,10 @@ func (e *ending) terminateWorkers() {
 	for _, p := range filter(all, func(p *observed) bool { return slices.Contains(groups, p.groupID) }) {
 		workers = append(workers, workersOf(p, all)...)
 	}
-	terminateGroupsOf(workers)
-	e.waitWhile(func() bool { return anyIsRunning(workers) })
-}
-
-func terminateGroupsOf(leaders []*observed) {
-	for _, leader := range leaders {
-		_ = syscall.Kill(-leader.pid, syscall.SIGTERM)
+	for _, worker := range workers {
+		_ = syscall.Kill(-worker.pid, syscall.SIGTERM)
 	}
+	e.waitWhile(func() bool { return anyIsRunning(workers) })
 }
 
 // releaseSuspended ends the shells that the chosen signal has suspended.

@@ -111,6 +111,8 @@ func (p *observed) isShell() bool { return shellPattern.MatchString(filepath.Bas
 // isAgent is true for the agent's own commands, such as srun.
 func (p *observed) isAgent() bool { return strings.HasSuffix(p.executable, paths.Root("/").Agent()) }
 
+func (p *observed) isPython() bool { return strings.HasPrefix(filepath.Base(p.executable), "python") }
+
 func (p *observed) isTorchrun() bool { return launcherPattern.MatchString(p.cmdline) }
 
 // wants reports whether the user's code handles a signal. A shell catches signals for its own ends too, so its

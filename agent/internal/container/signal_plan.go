@@ -6,9 +6,9 @@ import (
 	"syscall"
 )
 
-// This file decides which process of a command gets which signal, and when. The aim is that every process that
+// This file decides which process of a command gets which signal, and when. It guarantees that every process that
 // can save its work gets one signal that it handles, that nothing disturbs its save, and that no further command
-// starts afterwards.
+// starts afterwards. The rules are what that takes for the programs that people put around a training script.
 
 // delivery is the signal for one process.
 type delivery struct {
@@ -38,6 +38,8 @@ const (
 	watchedWorker
 )
 
+func (r role) isSaving() bool { return r == handlesTerm || r == interrupted }
+
 // planEnding returns the deliveries that end a command. members has its processes, parents first, and workersOf
 // returns the workers of a torchrun among them.
 func planEnding(members []*observed, workersOf func(*observed) []*observed) (plan []delivery) {
@@ -45,10 +47,9 @@ func planEnding(members []*observed, workersOf func(*observed) []*observed) (pla
 	for _, p := range members {
 		roles[p] = roleOf(p, roles, workersOf(p))
 	}
-	isSaving := func(p *observed) bool { return roles[p] == handlesTerm || roles[p] == interrupted }
+	isSaving := func(p *observed) bool { return roles[p].isSaving() }
 	for _, p := range members {
 		next := delivery{to: p, signal: syscall.SIGTERM}
-		owners := filter(p.ancestors(), func(parent *observed) bool { return roles[parent] == interrupted })
 		switch roles[p] {
 		case interrupted:
 			// A launcher that is interrupted may kill its child, as subprocess.run does, so the child goes first.
@@ -59,24 +60,28 @@ func planEnding(members []*observed, workersOf func(*observed) []*observed) (pla
 				})
 			}
 			next.suspends = len(next.after) > 0
-			next.mayGiveUp = !slices.ContainsFunc(next.after, func(child *observed) bool { return roles[child] == handlesTerm })
 		case handlesTerm:
 			// A wrapper such as `uv run` or `timeout` would pass SIGTERM on to the process that is saving.
 			if !p.isAgent() {
-				next.after = filter(members, func(child *observed) bool { return roles[child] == interrupted && child.isBelow(p) })
+				next.after = filter(members, func(child *observed) bool {
+					return child.isBelow(p) && (roles[child] == interrupted || roles[child] == handlesTerm && isWrappedBy(child, p))
+				})
 			}
-			next.suspends, next.mayGiveUp = len(next.after) > 0, true
+			next.suspends = len(next.after) > 0
 		case watchedWorker:
-			next.after = owners[:1]
+			next.after = filter(p.ancestors(), isSaving)[:1]
 		case terminated:
 			if p.isShell() {
 				break // It must not live to see its command succeed.
 			}
+			owners := filter(p.ancestors(), func(parent *observed) bool { return roles[parent] == interrupted })
 			if next.after = writersTo(p, members, isSaving); len(next.after) == 0 && len(owners) > 0 && !p.defersTerm() {
 				plan = append(plan, delivery{to: p, signal: syscall.SIGINT})
 				next.after = owners[:1]
 			}
 		}
+		// A handler for SIGINT may be Python's default, whose exception the script can swallow. One for SIGTERM is meant.
+		next.mayGiveUp = next.suspends && !slices.ContainsFunc(next.after, func(child *observed) bool { return roles[child] == handlesTerm })
 		plan = append(plan, next)
 	}
 	return plan
@@ -103,7 +108,10 @@ func roleOf(p *observed, roles map[*observed]role, workers []*observed) role {
 		return interrupted
 	case !p.catches(syscall.SIGTERM):
 		return terminated
-	case hasParent(func(parent *observed) bool { return roles[parent] == interrupted && parent.catches(syscall.SIGCHLD) }):
+	case hasParent(func(parent *observed) bool {
+		// Lightning's other ranks are also children that handle SIGTERM, but they are no forks.
+		return parent.catches(syscall.SIGCHLD) && (roles[parent] == interrupted || roles[parent] == handlesTerm && p.isFork)
+	}):
 		return watchedWorker
 	}
 	return handlesTerm
@@ -114,6 +122,12 @@ func roleOf(p *observed, roles map[*observed]role, workers []*observed) role {
 func isLaunchedBy(child, parent *observed, childRole role) bool {
 	isFed := strings.HasPrefix(child.streams[0], "pipe:") && child.streams[0] != parent.streams[0]
 	return child.isBelow(parent) && !isFed && (!child.isFork || childRole == handlesTerm)
+}
+
+// isWrappedBy tells whether parent only runs child. A shell's trap is the user's own, so it is delayed only for
+// torchrun, which would kill its workers.
+func isWrappedBy(child, parent *observed) bool {
+	return !parent.isPython() && child.isPython() && isLaunchedBy(child, parent, handlesTerm) && (!parent.isShell() || child.isTorchrun())
 }
 
 // writersTo returns the saving processes whose output passes through reader, and the filters in between. If `tee`
