@@ -49,10 +49,9 @@ const archives = `mkdir data; echo rows >data/rows; tar cf data.tar data; tar cf
 
 func TestACommandThatFailsOnAnInputThatItDeletedGetsItBack(t *testing.T) {
 	for name, unpack := range map[string]string{
-		"by name":         `tar xf data.tar && rm data.tar`,
-		"by a pattern":    `cat *.tar >/dev/null && rm *.tar`,
-		"in a loop":       `for n in 1 2; do tar xf part-$n.tar && rm part-$n.tar || exit; done`,
-		"without a sound": `tar xf data.tar 2>/dev/null && rm data.tar`,
+		"by name":      `tar xf data.tar && rm data.tar`,
+		"by a pattern": `cat *.tar >/dev/null && rm *.tar`,
+		"in a loop":    `for n in 1 2; do tar xf part-$n.tar && rm part-$n.tar || exit; done`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, second := startWithInputs(t, archives)
@@ -69,11 +68,22 @@ func TestACommandThatFailsOnAnInputThatItDeletedGetsItBack(t *testing.T) {
 	}
 }
 
-func TestAnotherFailureBringsNoInputBack(t *testing.T) {
-	first, _ := startWithInputs(t, archives)
-	first.attempt(1, "rm data.tar")
-	first.attempt(2, "echo skipping data.tar; cat weights")
-	equal(t, "awaits inputs", first.end().AwaitsInputs, false)
+func TestAProcessedInputStaysDeletedWhenTheCommandFailsForAnotherReason(t *testing.T) {
+	for name, failure := range map[string]string{
+		"with an error about another file": "echo skipping data.tar; cat weights",
+		"without any output":               "false",
+	} {
+		t.Run(name, func(t *testing.T) {
+			first, _ := startWithInputs(t, archives)
+			const process = `for f in *.tar; do if [ -e $f ]; then echo $f >>processed; rm $f; fi; done; `
+			first.attempt(1, process)
+			first.attempt(2, process+failure)
+			equal(t, "awaits inputs", first.end().AwaitsInputs, false)
+			if log := first.attempt(3, process+"wc -l <processed"); !strings.HasSuffix("\n"+log, "\n3\n") {
+				t.Errorf("the restart printed %q", log)
+			}
+		})
+	}
 }
 
 func TestAnInputIsBroughtBackOnlyOnce(t *testing.T) {

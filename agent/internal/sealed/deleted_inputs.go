@@ -1,33 +1,26 @@
 package sealed
 
 import (
-	"io"
 	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"unicode"
 
 	"dekuper.io/agent/internal/activity"
 )
 
 // A restart finds its inputs as the command left them, so a script that deletes what it has processed does not
-// process it twice. But `tar xf data.tar && rm data.tar && …` then fails. Only such a failure brings an input back.
+// process it twice. But `tar xf data.tar && rm data.tar && …` then fails. So an input comes back if the command fails
+// and reports it missing, and on no weaker evidence: bringing back a processed one would duplicate its results.
 
-const (
-	// maxRecalls limits the restarts of one run in one pod that bring inputs back.
-	maxRecalls = 8
-	// maxScriptBytes limits how much of a script is searched for the names of inputs.
-	maxScriptBytes = 256 << 10
-)
+// maxRecalls limits the restarts of one run in one pod that bring inputs back, because each repeats paid work.
+const maxRecalls = 8
 
 // missingFilePattern matches how programs say that a file is absent.
 var missingFilePattern = regexp.MustCompile(`(?i)no such file|not ?found|(n't|not) exist|missing|ENOENT|` +
 	`(can ?not|can't|could ?not|couldn't|unable to|failed to) (open|find|stat|access|read|load)`)
-
-var archivePattern = regexp.MustCompile(`(?i)\.(tar|tgz|zip|7z|rar|gz|bz2|xz|zst)$`)
 
 // deletedInputs tracks the entries of the working folder that a restore or rollback has left deleted.
 type deletedInputs struct {
@@ -46,7 +39,7 @@ func (d *deletedInputs) withoutRecalled(deleted []string) []string {
 
 // RecallMissedInputs returns the deleted inputs that a command has failed on, given the end of its output.
 // areRecalled is true if the next rollback brings back any of them for the first time.
-func (r *Restorer) RecallMissedInputs(command []string, output string) (paths []string, areRecalled bool) {
+func (r *Restorer) RecallMissedInputs(output string) (paths []string, areRecalled bool) {
 	r.folder.lock.RLock()
 	absent := r.deletedInputs.absent
 	r.folder.lock.RUnlock()
@@ -54,11 +47,6 @@ func (r *Restorer) RecallMissedInputs(command []string, output string) (paths []
 		return nil, false
 	}
 	evidence := slices.DeleteFunc(strings.Split(output, "\n"), func(line string) bool { return !missingFilePattern.MatchString(line) })
-	if strings.TrimSpace(output) == "" {
-		// The command has hidden its errors. An archive that it names is the only input that is safe to guess.
-		evidence = append(r.readScripts(command), command...)
-		absent = slices.DeleteFunc(slices.Clone(absent), func(name string) bool { return !archivePattern.MatchString(name) })
-	}
 	paths = slices.DeleteFunc(namedIn(strings.Join(evidence, "\n"), r.folder.work, absent), func(name string) bool {
 		_, err := os.Lstat(path.Join(r.folder.work, name))
 		return err == nil
@@ -76,25 +64,6 @@ func (r *Restorer) RecallMissedInputs(command []string, output string) (paths []
 		d.recalled[name] = true
 	}
 	return paths, true
-}
-
-// readScripts returns the starts of the files in the working folder that a command names.
-func (r *Restorer) readScripts(command []string) (texts []string) {
-	root, err := os.OpenRoot(r.folder.work)
-	if err != nil {
-		return nil
-	}
-	defer root.Close()
-	for _, name := range pathsIn(strings.Join(command, " "), r.folder.work) {
-		if file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
-			if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-				text, _ := io.ReadAll(io.LimitReader(file, maxScriptBytes))
-				texts = append(texts, string(text))
-			}
-			file.Close()
-		}
-	}
-	return texts
 }
 
 // namedIn returns the entries that a text names: by their path, a pattern, or a path below them. The command may

@@ -1,8 +1,10 @@
 package sealed
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestAnErrorNamesDeletedInputsInManyWays(t *testing.T) {
@@ -19,6 +21,25 @@ func TestAnErrorNamesDeletedInputsInManyWays(t *testing.T) {
 	} {
 		if got := strings.Join(namedIn(line, "/input", deleted), " "); got != wanted {
 			t.Errorf("%s: got %q", line, got)
+		}
+	}
+}
+
+func TestADeletedFileOfTheSetupComesBackWhileItFitsIntoTheStorage(t *testing.T) {
+	const size = 1000
+	for room, held := range map[int64]int64{size: size, size - 1: 0} {
+		folder := NewFolder(t.TempDir(), false)
+		root, err := os.OpenRoot(t.TempDir())
+		must(t, err)
+		defer root.Close()
+		must(t, root.WriteFile("made.tar", make([]byte, size), 0o644))
+		files := holdSetupFiles(root, []string{"made.tar"}, time.Time{})
+		folder.Restorer.deletedInputs.ofSetup = files
+		must(t, root.Remove("made.tar"))
+		got := folder.Restorer.HoldSetupFilesWithin(room)
+		must(t, files.bringBack(root, map[string]bool{"made.tar": true}))
+		if content, _ := root.ReadFile("made.tar"); got != held || int64(len(content)) != held {
+			t.Errorf("with room for %d bytes, %d were held and %d came back", room, got, len(content))
 		}
 	}
 }

@@ -11,12 +11,8 @@ import (
 	"time"
 )
 
-const (
-	// maxSetupFiles stays far below the usual limit of open files.
-	maxSetupFiles = 256
-	// holdFor is how long a restarted command has to fail on such a file. Its disk space is free only afterwards.
-	holdFor = 15 * time.Minute
-)
+// maxSetupFiles stays far below the usual limit of open files.
+const maxSetupFiles = 256
 
 // setupFiles keeps open what the setup script has made in a new pod, while a restore repeats the command's deletion
 // of it. Unlike an input, such a file cannot be downloaded again if the command then fails on it. Unlike a renamed
@@ -49,7 +45,6 @@ func holdSetupFiles(root *os.Root, names []string, filled time.Time) *setupFiles
 	if len(s.held) == 0 {
 		return nil
 	}
-	time.AfterFunc(holdFor, s.release)
 	return s
 }
 
@@ -113,6 +108,33 @@ func (h setupFile) writeInto(root *os.Root) error {
 	}
 	_, err = io.Copy(file, h.file)
 	return errors.Join(err, file.Close(), root.Chtimes(h.path, time.Time{}, h.info.ModTime()))
+}
+
+// HoldSetupFilesWithin returns the disk space that the held files take. If that exceeds room, it releases them and
+// returns 0, so that they never take the task beyond its storage.
+func (r *Restorer) HoldSetupFilesWithin(room int64) int64 {
+	r.folder.lock.RLock()
+	s := r.deletedInputs.ofSetup
+	r.folder.lock.RUnlock()
+	if bytes := s.size(); bytes <= room {
+		return bytes
+	}
+	s.release()
+	return 0
+}
+
+func (s *setupFiles) size() (bytes int64) {
+	if s == nil {
+		return 0
+	}
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	for _, files := range s.held {
+		for _, one := range files {
+			bytes += one.info.Size()
+		}
+	}
+	return bytes
 }
 
 func (s *setupFiles) release() {

@@ -104,6 +104,7 @@ func Serve(root paths.Root, peers string) error {
 	}
 	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].Restorer.BorrowedBytes, s.beginAttempt, s.beforeTerm
 	s.OnWarn, s.FindMissedInputs = s.beforeWarning, s.folders["output"].Restorer.RecallMissedInputs
+	s.HoldSetupFilesWithin = s.folders["output"].Restorer.HoldSetupFilesWithin
 	s.ShellErrors = shellErrors
 	s.OnEnd = func() { s.reportUnsaved(true) }
 	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })

@@ -15,19 +15,16 @@ const (
 	deletedInput = "deleted-input"
 )
 
-// missedInputs returns the inputs that a failed command has looked for, although it had deleted them before its
+// missedInputs returns the inputs that a failed command has reported missing, because it had deleted them before its
 // restart. areRecalled is true if another restart brings them back.
-func (a *Attempts) missedInputs(order Order, exitCode int, told string) (found incidents.List, areRecalled bool) {
+func (a *Attempts) missedInputs(exitCode int, told string) (found incidents.List, areRecalled bool) {
 	// Another worker may have failed on the same input a moment earlier.
 	if exitCode == 0 || exitCode > exitSignals && told == "" || told != "" && told != Peer {
 		return nil, false
 	}
 	output := make([]byte, lastOutputBytes)
 	length, _ := a.log.Read(a.log.Begin(max(a.outputBeganAt.Load(), a.log.size()-lastOutputBytes)), output)
-	if length == 0 && told == Peer {
-		return nil, false
-	}
-	paths, areRecalled := a.FindMissedInputs(order.Command, string(output[:length]))
+	paths, areRecalled := a.FindMissedInputs(string(output[:length]))
 	for _, path := range paths[:min(len(paths), maxMissedIncidents)] {
 		found.Add(incidents.Incident{Kind: incidents.NotRun, Reason: deletedInput, Path: a.mask.Redact(path)})
 	}

@@ -42,7 +42,8 @@ func remainingStorage(usage stats.DiskUsage, order Order) int64 {
 // files.
 func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
 	usage, isFull := a.awaitStorageFull(ended, func(usage stats.DiskUsage) int64 {
-		return remainingStorage(usage, order)
+		remaining := remainingStorage(usage, order)
+		return remaining - a.HoldSetupFilesWithin(remaining)
 	})
 	if !isFull {
 		return
