@@ -1,8 +1,11 @@
 // Package setupinputs decides whether the next run in a kept pod must repeat the task's setup script.
 //
 // Always repeating it would be slow, and lines such as `git clone` fail the second time. So the agent observes
-// which uploaded files the script opens. Linux does not report who lists a folder, looks up a file's existence or
-// date, or reads a variable, so a verdict to skip names the changes that it has let pass.
+// which uploaded files the script opens, and guarantees that a change of any of them repeats it. A script that could
+// not be observed is always repeated.
+//
+// Linux does not report who lists a folder, looks up a file's existence or date, or reads a variable. Judge repeats
+// the script where one of these is likely, and a verdict to skip names the changes that it has let pass.
 package setupinputs
 
 import (
@@ -71,7 +74,7 @@ func (r *Record) Judge(next Task) Verdict {
 		defer root.Close()
 	}
 	if err != nil || r.versions == nil || len(next.Paths) > maxEntries {
-		return skip("without checking its inputs, which could not be observed")
+		return Verdict{true, "The setup runs again, because its inputs could not be observed."}
 	}
 	var passed []string
 	readKinds := r.readKinds()
@@ -105,13 +108,13 @@ func (r *Record) Judge(next Task) Verdict {
 		passed = slices.Insert(passed, 0, "$"+name)
 	}
 	if len(passed) == 0 {
-		return skip("because its inputs are unchanged")
+		return skip("its inputs are unchanged")
 	}
 	names := strings.Join(passed[:min(len(passed), maxNamedChanges)], ", ")
 	if more := len(passed) - maxNamedChanges; more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	return skip("because it was not seen to use the changed " + names)
+	return skip("it was not seen to use the changed " + names)
 }
 
 func repeat(changed string) Verdict {
@@ -119,7 +122,7 @@ func repeat(changed string) Verdict {
 }
 
 func skip(reason string) Verdict {
-	return Verdict{false, fmt.Sprintf("The setup is skipped, %s. --rebuild repeats it.", reason)}
+	return Verdict{false, fmt.Sprintf("The setup is skipped, because %s. --rebuild repeats it.", reason)}
 }
 
 // kindOf returns the glob that would typically match a file, such as `src/*.c`.

@@ -97,12 +97,12 @@ func TestSourcesThatAnIncrementalBuildSkippedStillCount(t *testing.T) {
 	}
 }
 
-func TestVerdictAdmitsThatAnUploadWasTooLargeToObserve(t *testing.T) {
+func TestASetupRunsAgainIfItsUploadIsTooLargeToObserve(t *testing.T) {
 	task := Task{Dir: t.TempDir(), Paths: map[string]bool{}}
 	for i := range maxEntries + 1 {
 		task.Paths[fmt.Sprint(i)] = true
 	}
-	if got := Observe(task, nil).Stop().Judge(task); !strings.Contains(got.Message, "could not be observed") {
+	if got := Observe(task, nil).Stop().Judge(task); !got.Repeats || !strings.Contains(got.Message, "could not be observed") {
 		t.Fatal(got)
 	}
 }
