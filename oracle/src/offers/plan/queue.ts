@@ -15,7 +15,7 @@
  * at one node are booked for the same time, like one large run.
  */
 
-import type { TicketGroup } from "@dekuper/protocol";
+import { type TicketGroup, UNKNOWN_TIME } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { gpusOf, type ResourceDemand } from "./demand.ts";
 import { type CapacityOverTime, Timeline } from "./timeline.ts";
@@ -83,7 +83,8 @@ export function planQueue(contenders: readonly Contender[], node: QueueNode, now
     const startsAt = isFarBack ? fitsNow() : timeline.earliestForAll(gang, from);
     const isEarly = startsAt !== undefined && startsAt < notBefore;
     const bookedAt = isEarly ? timeline.earliestForAll(gang, notBefore) : startsAt;
-    const isReserved = bookedAt !== undefined && bookedAt > now;
+    // A group that cannot tell when its other nodes have room must leave the one hold to a run that can use it.
+    const isReserved = bookedAt !== undefined && bookedAt > now && bookedAt < UNKNOWN_TIME;
     const isHolding =
       isReserved && reservations === 0 && gang.some(({ demand }) => timeline.hasIdleGpuFor(demand));
     if (bookedAt !== undefined)

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { UNKNOWN_TIME } from "@dekuper/protocol";
 import { type Address, stringToHex } from "viem";
 import { AGEING_SECONDS } from "../../../src/offers/plan/queue.ts";
 import { Timeline } from "../../../src/offers/plan/timeline.ts";
@@ -90,6 +91,16 @@ describe("a node's queue", () => {
     assert.deepEqual([lab.order(), lab.turns()], [["a1", "b1"], []]);
     lab.node.leases.delete("a0");
     assert.deepEqual(lab.turns(), ["a1"]);
+  });
+
+  it("holds them also behind a group that cannot tell when it starts", () => {
+    const lab = aLab(4, [job("a0", 3)], []);
+    lab.node.wait(job("c1"), { id: "0x", since: 1 }, UNKNOWN_TIME);
+    lab.wait(job("a1", 4));
+    lab.wait(job("b1", 1, 10 * HOUR));
+    const startOf = (name: string) =>
+      lab.places().find(({ ticket }) => ticket.id === job(name).ticket)?.startsAt;
+    assert.deepEqual([startOf("a1"), startOf("b1")], [lab.node.now + HOUR, lab.node.now + 2 * HOUR]);
   });
 
   it("keeps a reservation while pods are being deleted, but not against the owner's work", () => {
