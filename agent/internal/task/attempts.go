@@ -78,8 +78,10 @@ type Attempts struct {
 	// OnWarn is called just before the task's own signal is sent ahead of the time limit.
 	OnWarn func()
 	// FindMissedInputs is called after a failure: see sealed.Restorer.RecallMissedInputs.
-	FindMissedInputs func(command []string, output string) (paths []string, areRecalled bool)
-	OnEnd            func()
+	FindMissedInputs func(output string) (paths []string, areRecalled bool)
+	// HoldSetupFilesWithin is called with the free storage: see sealed.Restorer.HoldSetupFilesWithin.
+	HoldSetupFilesWithin func(room int64) int64
+	OnEnd                func()
 
 	// ShellErrors reads the masked output.
 	ShellErrors *incidents.ShellErrors
@@ -242,7 +244,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.mask.Flush()
 		notRun := a.linesNotRun()
 		notRun.MarkUnhandled(a.root.Input(), strings.Join(order.Command, "\n"))
-		missed, awaitsInputs := a.missedInputs(order, exitCode, told)
+		missed, awaitsInputs := a.missedInputs(exitCode, told)
 		notRun = append(notRun, missed...)
 		causes := a.failureIncidents(exitCode, told)
 		a.logIncidents(kills, leftovers)
