@@ -47,8 +47,8 @@ describe("the documents", () => {
 
   it("name only commands and options that exist", async () => {
     const patterns = ["README.md", "deploy/README.md", "examples/*/README.md", "docs/**/*.md"];
-    // The first is generated from the commands, and the second also names those of earlier releases.
-    const exclude = ["docs/reference/cli.md", "docs/reference/upgrading.md"];
+    // That page is generated from the commands.
+    const exclude = ["docs/reference/cli.md"];
     const pages = globSync(patterns, { cwd: root, exclude });
     let count = 0;
     for (const page of pages) count += checkCommands(await read(page), page);

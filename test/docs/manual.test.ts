@@ -50,7 +50,7 @@ describe("the manual", () => {
     assert.match(ownRepository, /^(dekuper .*\n)+$/);
   });
 
-  it("names earlier releases only in docs/reference/upgrading.md", () => {
+  it("names no earlier release", () => {
     const naming = ["README.md", ...pages].filter((path) =>
       releases.some(({ version }) =>
         read(path)
@@ -58,7 +58,7 @@ describe("the manual", () => {
           .includes(version),
       ),
     );
-    assert.deepEqual(naming, ["docs/reference/upgrading.md"]);
+    assert.deepEqual(naming, []);
   });
 
   it("has each page that the product's source names", () => {

@@ -131,7 +131,17 @@ export class Consumer implements AsyncDisposable {
     for (const deadline = Date.now() + ORDER_MS; ; await sleep(1_000)) {
       const { offers, declined } = await findOffers({ market, links, task, without });
       const allow = task.warnings?.map(({ kind }) => kind); // these steps show what a pod does with such a task
-      if (offers.length > 0) return startRun({ market, links, key, store, task, offers, allow });
+      if (offers.length > 0)
+        return startRun({
+          market,
+          links,
+          key,
+          store,
+          task,
+          offers,
+          allow,
+          confirmProvider: async () => undefined,
+        });
       if (!declined.some(({ isForNow }) => isForNow) || Date.now() > deadline)
         throw new Error(`no provider takes it: ${JSON.stringify(declined)}`);
     }

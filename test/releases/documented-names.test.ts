@@ -102,3 +102,26 @@ describe("the checkout has all documented", () => {
     for (const keys of Object.values(documented.JSON_KEYS)) assertHas(keys, properties);
   });
 });
+
+describe("the SDK exports", () => {
+  const entries = ["index.ts", "node/index.ts"].map((path) => read(`packages/client/src/${path}`)).join("");
+
+  it("only what its README shows", () => {
+    const code =
+      read("packages/client/README.md")
+        .match(/```.*?```|`.*?`/gs)
+        ?.join(" ") ?? "";
+    const names =
+      entries
+        .match(/(?<=^export (type )?\{)[^}]*/gm)
+        ?.join()
+        .match(/\b(?!type\b)\w+/g) ?? [];
+    assert.ok(names.includes("connect"));
+    assertHas(names.join(" "), code.replace(/^import .*$/gm, "").match(/\w+/g) ?? [], "the README");
+  });
+
+  it("each name as it is declared, without an alias or a deprecation", () => {
+    assert.doesNotMatch(entries, /\w as \w|^export (const|function|\*|type \w)/m);
+    assert.deepEqual(matchesIn(/\.tsx?$/, /@deprecated/g), []);
+  });
+});

@@ -235,8 +235,9 @@ export const EXPORTS: Readonly<Record<string, string>> = {
     createLinks warningsOf shortfallOf readCommitments fetchEarlier memorySink listVolumes
     removeVolumes signIn rotateKey moveBalance loadPickedTask locateVolumes findOffers
     startRun findRun listRuns watchRun replaceRun moveRun extendRun stopRun fetchRun
-    findSavedWork resumeTask whyNotKept rerun deriveSpendingKey isSameWork`,
-  "@dekuper/client/node": "connect projectFiles readTaskFile createNodeLinks folderSink loadTask",
+    findSavedWork resumeTask whyNotKept rerun deriveSpendingKey isSameWork parseNetwork
+    readKeyFile writeKeyFile walletClientOf`,
+  "@dekuper/client/node": "connect projectFiles readTaskFile createNodeLinks folderSink loadTask runFolder",
   "@dekuper/protocol": "readMetrics findCurves",
 };
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, symlinkSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -38,19 +38,6 @@ const yaml = JSON.stringify({
 });
 const TRAINING = "echo step 1 loss 0.9; echo step 2 loss 0.7; echo step 3 loss 0.5";
 
-it("each public name of the SDK has an example", () => {
-  const exported = read("src/index.ts") + read("src/node/index.ts");
-  const names = [...exported.matchAll(/\{(.*?)\}/gs)].flatMap(
-    ([, list = ""]) => list.match(/\b(?!type\b)\w+/g) ?? [],
-  );
-  const code = examples.join("").replace(/^import .*$/gm, "");
-  assert.ok(names.includes("connect"));
-  assert.deepEqual(
-    names.filter((name) => !new RegExp(`\\b${name}\\b`).test(code)),
-    [],
-  );
-});
-
 it("a program launches a run, and reads its log, its loss and the advice", async (t) => {
   const { images } = chain.network;
   const cwd = scratchFolder({
@@ -70,8 +57,10 @@ it("a program launches a run, and reads its log, its loss and the advice", async
     /^last loss 0.5$/m,
     /^install opencv/m,
     /^NOT_FOUND/m,
+    /^over: /m,
   ])
     assert.match(stdout, line);
+  assert.ok(existsSync(join(cwd, "by-steps", "output")));
 
   const key = readFileSync(join(cwd, "key"), "utf8");
   await assert.rejects(connect({ network: "name: a", key }), {

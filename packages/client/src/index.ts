@@ -3,14 +3,14 @@
 export { inferTask } from "@dekuper/project";
 export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";
-export { readKeyFile } from "./account/key-file.ts";
+export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { deriveSpendingKey } from "./account/legacy-key.ts";
 export { moveBalance } from "./account/move-balance.ts";
 export { rotateKey, signIn } from "./account/sign-in.ts";
 export { readCommitments, shortfallOf } from "./chain/balance.ts";
 export { listRuns } from "./chain/list-runs.ts";
 export { createMarket } from "./chain/market.ts";
-export { parseNetwork } from "./chain/network-client.ts";
+export { parseNetwork, walletClientOf } from "./chain/network-client.ts";
 export { fetchRun } from "./data/fetch-result.ts";
 export { memorySink } from "./data/sink.ts";
 export { listVolumes, removeVolumes } from "./data/volumes/list.ts";

@@ -63,7 +63,16 @@ describe("a run at several providers", () => {
   ): Promise<Run> => {
     const task = await prepare(more);
     const { offers } = await findOffers({ market, links, task });
-    return startRun({ market, links, key, store, task, offers, confirmRate });
+    return startRun({
+      market,
+      links,
+      key,
+      store,
+      task,
+      offers,
+      confirmRate,
+      confirmProvider: async () => undefined,
+    });
   };
   const stop = (run: Run) => stopRun({ market, links, run, now: true });
 

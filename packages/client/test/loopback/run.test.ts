@@ -62,7 +62,16 @@ describe("a run, from the search for a node to its result", () => {
     });
   const start = async (task: PreparedTask, change: Partial<Parameters<typeof startRun>[0]> = {}) => {
     const { offers } = await findOffers({ market, links, task });
-    return startRun({ market, links, key, store: memoryRuns(), task, offers, ...change });
+    return startRun({
+      market,
+      links,
+      key,
+      store: memoryRuns(),
+      task,
+      offers,
+      confirmProvider: async () => undefined,
+      ...change,
+    });
   };
 
   it("orders for as many workers as the provider has free, if the task takes fewer", async () => {

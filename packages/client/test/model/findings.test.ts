@@ -25,6 +25,11 @@ describe("findings", () => {
     await assert.rejects(startRun({ task: { warnings: [refusal] } } as never), { code: "LAUNCH_REFUSED" });
   });
 
+  it("as does a stranger whom the user has not accepted", async () => {
+    const offers = [{ node: `0x${"1".repeat(40)}`, trust: { needsConsent: true } }];
+    await assert.rejects(startRun({ task: {}, offers } as never), { code: "NOT_ALLOWED" });
+  });
+
   for (const [kind, { consequence }] of Object.entries(FINDING_RULES))
     it(`stop a launch with ${kind}, unless the user agrees to that very kind`, async () => {
       const found = [{ kind, message: "Something is wrong." }];
