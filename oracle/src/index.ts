@@ -6,6 +6,8 @@ export { includesThisMachine } from "./cluster/this-machine.ts";
 export { loadConfig, networkOf, parseConfig } from "./config/load.ts";
 export { nodeAddressOf, statusUrlOf } from "./config/node-access.ts";
 export { type OracleConfig, type OracleConfigInput, oracleConfigSchema } from "./config/schema.ts";
+/** @internal */
+export { requireDrained } from "./leases/upgrade.ts";
 export { type DoctorCheck, type DoctorReport, runDoctor } from "./monitoring/doctor/doctor.ts";
 export { checkNode } from "./monitoring/doctor/node-checks.ts";
 export { checkSettings } from "./monitoring/doctor/settings-check.ts";

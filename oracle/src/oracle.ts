@@ -14,6 +14,7 @@ import { type GrantedFolder, SharedFolders } from "./cluster/shared-folders.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { activeLeasesOf, type ShutdownOptions } from "./leases/shutdown.ts";
+import { endLeasesOfOtherProtocols, requireDrained } from "./leases/upgrade.ts";
 import type { NewTimeLimit } from "./monitoring/doctor/time-limit.ts";
 import { Health } from "./offers/availability/health.ts";
 import { watchHealth } from "./offers/availability/watch-health.ts";
@@ -160,7 +161,11 @@ async function startDaemon(
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
     signal?.throwIfAborted();
-    const state = await openState(config, network.deployment, life, log, onStep);
+    const state = await openState(config, network.deployment, life, log, {
+      onLocked: () => requireDrained(config),
+      onStep,
+    });
+    endLeasesOfOtherProtocols(state.leases);
     const node = state.account.address;
     const followed = new ConfigWatcher(config, log, health);
     const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");

@@ -44,7 +44,7 @@ func (n *fakeNode) copyHold(p *pod, hold string, more fields) *fakeNode {
 func startCommitting(t *testing.T, script string) *pod {
 	p := startPod(t)
 	p.openKey()
-	p.start(1, stepShellFunction+script, fields{"takesCommits": true})
+	p.start(1, stepShellFunction+script, nil)
 	return p
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -46,5 +45,4 @@ func TestSecretsAreMaskedInTheLog(t *testing.T) {
 	p.start(1, `set -x; : "$TOKEN" "$PLAIN"; set +x; printf 0123; sleep 0.1; printf '456789 01' >&2`,
 		fields{"env": fields{"TOKEN": "0123456789", "PLAIN": "readable"}, "secrets": []string{"TOKEN", "UNSET"}})
 	equal(t, "log", p.log(), "+ : *** readable\n+ set +x\n*** 01")
-	equal(t, "features", slices.Contains(p.end().Features, "mask-secrets"), true)
 }

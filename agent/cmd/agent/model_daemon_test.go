@@ -61,14 +61,6 @@ func (h *history) post(path string, body fields, into any) {
 	}
 }
 
-// naming adds a hold's id to a request, unless the history plays a daemon that knows no ids.
-func (h *history) naming(s *modelSnapshot, request fields) fields {
-	if h.namesHolds {
-		request["hold"] = s.id
-	}
-	return request
-}
-
 // hold has the agent hold the files. copying is an earlier hold that must stay, or nil.
 func (h *history) hold(isCommit bool, copying *modelSnapshot) *modelSnapshot {
 	h.holds++
@@ -88,7 +80,7 @@ func (h *history) hold(isCommit bool, copying *modelSnapshot) *modelSnapshot {
 		Problem  string
 		PausedMs int
 	}
-	request := h.naming(s, fields{"action": "hold"})
+	request := fields{"action": "hold", "hold": s.id}
 	if copying != nil {
 		request["keep"] = copying.id
 	}
@@ -112,7 +104,7 @@ func (h *history) hold(isCommit bool, copying *modelSnapshot) *modelSnapshot {
 
 func (h *history) thaw(s *modelSnapshot) {
 	h.note("thaw %s", s.id)
-	h.post("/thaw", h.naming(s, fields{}), nil)
+	h.post("/thaw", fields{"hold": s.id}, nil)
 }
 
 // save copies and thaws a hold. If whileStalled is not nil, it runs during the copy of one of the folders.
@@ -162,10 +154,7 @@ func (h *history) breakOffCopy(s *modelSnapshot) {
 
 func (h *history) requestCopy(s *modelSnapshot, folder string) io.ReadCloser {
 	h.note("copy %s of %s", folder, s.id)
-	request := h.naming(s, fields{"isFrozen": true, "maxBytes": noLimit})
-	if h.namesHolds {
-		request["isResult"] = s.isResult
-	}
+	request := fields{"hold": s.id, "isFrozen": true, "maxBytes": noLimit, "isResult": s.isResult}
 	return h.requestSnapshot(folder, request)
 }
 

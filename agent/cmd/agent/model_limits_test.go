@@ -25,7 +25,6 @@ type limitedSnapshot struct {
 }
 
 func (h *history) playSizeLimits() {
-	h.namesHolds = true // Only a named commit can be copied more than once.
 	h.generator.UseFolders(append(outputFolders, "output", "checkpoint")...)
 	h.begin()
 	h.operate(80)
@@ -43,7 +42,8 @@ func (h *history) playSizeLimits() {
 		s.maxBytes = h.limitFor(full.wanted.Size(outputFolders[:1+h.random.IntN(len(outputFolders))]...))
 	}
 	request["maxBytes"] = s.maxBytes
-	output := h.copyFolder("output", h.naming(full, request))
+	request["hold"] = full.id
+	output := h.copyFolder("output", request)
 	s.index = readIndex(h.t, output)
 	h.save(full, nil)
 	h.endCommand("exit")
@@ -68,7 +68,7 @@ func (h *history) limitFor(size int64) int64 {
 // checkCheckpointLimit checks that a checkpoint is saved either whole or not at all.
 func (h *history) checkCheckpointLimit(s *modelSnapshot) {
 	copyWithin := func(maxBytes int64) *folderCopy {
-		return h.copyFolder("checkpoint", h.naming(s, fields{"isFrozen": true, "maxBytes": maxBytes}))
+		return h.copyFolder("checkpoint", fields{"hold": s.id, "isFrozen": true, "maxBytes": maxBytes})
 	}
 	index := readIndex(h.t, copyWithin(s.wanted.Size("checkpoint")))
 	least, most := index.cost(anyFile)

@@ -115,7 +115,7 @@ type history struct {
 
 	root, reference, socket string
 	inotify                 string
-	namesHolds, hasSetup    bool
+	hasSetup                bool
 
 	pod *pod
 	// script is the task's command, or nil if that has ended. model works in the reference folder.
@@ -144,13 +144,13 @@ func newHistory(t *testing.T, number int, parent string) *history {
 	h := &history{
 		t: t, random: rand.New(rand.NewPCG(uint64(number), 0)),
 		root: folder + "/pod", reference: folder + "/reference", socket: folder + "/script.sock",
-		inotify:    []string{"out of instances", "available", "out of watches", "available"}[number%4],
-		namesHolds: number%3 != 0, hasSetup: number%5 < 2,
-		totals: &modelTotals{}, inputs: sealInputs(t), lastCopies: map[string]*folderCopy{},
+		inotify:  []string{"out of instances", "available", "out of watches", "available"}[number%4],
+		hasSetup: number%5 < 2,
+		totals:   &modelTotals{}, inputs: sealInputs(t), lastCopies: map[string]*folderCopy{},
 		stored: map[string]map[string][]byte{"checkpoint": {}, "output": {}},
 	}
 	h.generator = filetest.NewGenerator(h.random, h.reference, h.root)
-	h.note("inotify: %s, holds have ids: %t, setup: %t", h.inotify, h.namesHolds, h.hasSetup)
+	h.note("inotify: %s, setup: %t", h.inotify, h.hasSetup)
 	return h
 }
 
@@ -166,9 +166,9 @@ func (h *history) begin() {
 func (h *history) play() {
 	h.begin()
 	h.operate(25)
-	episodes := []func(){h.quietSnapshot, h.snapshotAmidChanges, h.snapshotAmidChanges, h.busySnapshot, h.brokenCopy, h.restart, h.restart}
-	if h.namesHolds {
-		episodes = append(episodes, h.overlappingCommits, h.crashAfterCommit)
+	episodes := []func(){
+		h.quietSnapshot, h.snapshotAmidChanges, h.snapshotAmidChanges, h.busySnapshot, h.brokenCopy, h.restart, h.restart,
+		h.overlappingCommits, h.crashAfterCommit,
 	}
 	for range episodesPerHistory {
 		filetest.Pick(h.random, episodes...)()
@@ -211,7 +211,7 @@ func (h *history) brokenCopy() {
 	s := h.hold(isCommit, nil)
 	h.breakOffCopy(s)
 	h.operate(10)
-	if isCommit && h.namesHolds {
+	if isCommit {
 		h.save(s, nil)
 	} else {
 		h.thaw(s)
@@ -341,7 +341,7 @@ func (h *history) replacePod() {
 
 func (h *history) startCommand() {
 	h.script = connectScript(h.t, h.socket, func(command []string) {
-		order := fields{"command": command, "takesCommits": true}
+		order := fields{"command": command}
 		if h.hasSetup {
 			order["command"] = append([]string{h.pod.root.Agent(), "-root", h.root, "setup"}, command...)
 			order["env"] = fields{"DEKUPER_SETUP": modelSetup}

@@ -103,7 +103,7 @@ func TestARestartInTheSamePodFindsTheSnapshotAndWhatTheSetupMade(t *testing.T) {
 func TestCommitReturnsOnceFilesAreFrozen(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
-	p.start(1, stepShellFunction+"echo 1 >checkpoint/model; dekuper-commit && echo 2 >checkpoint/model; step next", fields{"takesCommits": true})
+	p.start(1, stepShellFunction+"echo 1 >checkpoint/model; dekuper-commit && echo 2 >checkpoint/model; step next", nil)
 	p.waitFor(func(state task.State) bool { return state.IsCommitting })
 	p.freeze("hold")
 	p.freeze("confirm")
@@ -119,16 +119,9 @@ func TestCommitReturnsOnceFilesAreFrozen(t *testing.T) {
 
 func TestCommitAfterSigtermDoesNotBlock(t *testing.T) {
 	p := startPod(t)
-	p.start(1, stepShellFunction+"trap 'echo 1 >checkpoint/model; dekuper-commit; exit $?' TERM; step ready", fields{"takesCommits": true})
+	p.start(1, stepShellFunction+"trap 'echo 1 >checkpoint/model; dekuper-commit; exit $?' TERM; step ready", nil)
 	p.awaitStep("ready")
 	p.stop()
 	equal(t, "exit code", *p.end().ExitCode, 0)
 	equal(t, "phase", p.freeze("look"), activity.Finished)
-}
-
-func TestCommitFailsIfDaemonDoesNotSupportIt(t *testing.T) {
-	p := startPod(t)
-	p.start(1, "dekuper-commit", nil)
-	equal(t, "exit code", *p.end().ExitCode, 1)
-	equal(t, "log", p.log(), "dekuper: the provider must upgrade its daemon to take commits\n")
 }

@@ -35,12 +35,8 @@ func (s *server) awaitCommit() error {
 	// A command can request a commit before the agent has recorded that the command started. Taking s.Turn
 	// waits until the start is recorded.
 	s.Turn.Lock()
-	_, order := s.Now()
-	s.Turn.Unlock()
-	if !order.TakesCommits {
-		return errors.New("the provider must upgrade its daemon to take commits")
-	}
 	done := make(chan error, 1)
+	s.Turn.Unlock()
 	s.saves.Lock()
 	s.saves.pendingCommits = append(s.saves.pendingCommits, done)
 	if s.saves.isTerminating {
@@ -73,7 +69,7 @@ func (s *server) commitAlone() error {
 		return nil
 	}
 	options.Hold, options.IsCommit = rand.Text(), true
-	held, err := s.hold(options, true)
+	held, err := s.hold(options)
 	if err != nil || held.Problem != "" {
 		s.releaseHold(options.Hold)
 		return errors.Join(err, commitError(held.Problem))

@@ -3,7 +3,6 @@ package serve
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -16,7 +15,7 @@ import (
 // phaseStarting is reported to the daemon until the task's setup script has finished.
 const phaseStarting activity.Phase = "starting"
 
-// freezeRequest is the body of `POST /freeze`. Daemons up to release 0.4.0 send only the action.
+// freezeRequest is the body of `POST /freeze`.
 type freezeRequest struct {
 	Action string
 	// Hold names the captured files. Keep names an earlier hold that the daemon is still copying.
@@ -47,15 +46,6 @@ type freezeResponse struct {
 	WriteCounts  map[string]int    `json:"saves"`
 	// Commit is the newest commit that has returned, until the daemon thaws its hold.
 	Commit *heldFiles `json:"commit,omitempty"`
-
-	// The remaining fields exist only because daemons of release 0.3.0 require them.
-	IsSaving   bool `json:"isSaving"`
-	IsFinished bool `json:"isFinished"`
-	IsRepaired bool `json:"isRepaired"`
-	HasNews    bool `json:"hasNews"`
-	// Numbered and HeldBack are always empty.
-	Numbered struct{}  `json:"numbered"`
-	HeldBack [0]string `json:"heldBack"`
 }
 
 // estimateActivity returns the options for a snapshot taken now, the task's state, and an estimate of whether
@@ -94,11 +84,10 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 // freeze handles `POST /freeze`, which reports whether the task is saving. The request's action adds to that:
 //   - "hold" captures the checkpoint and output files for the next snapshots.
 //   - "confirm" unblocks the dekuper-commit calls that were made before the last "hold".
-//   - No action, as sent by daemons of release 0.3.0, captures the checkpoint unless a save is under way.
 func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	var request freezeRequest
-	if err := json.NewDecoder(r.Body).Decode(&request); err != nil && err != io.EOF {
-		return refusal{http.StatusBadRequest, err}
+	if err := readJSON(r, &request); err != nil {
+		return err
 	}
 	if request.Action == "confirm" {
 		s.confirmHold(request)
@@ -113,10 +102,10 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	s.saves.Unlock()
 
 	options, _, estimate := s.estimateActivity(taskWatcherKey)
-	if request.Action == "hold" || request.Action == "" && estimate.Phase != activity.Saving {
+	if request.Action == "hold" {
 		options.Hold, options.IsCommit = request.Hold, request.IsCommit || response.IsCommitting
 		s.thawExcept(request.Keep)
-		held, err := s.hold(options, request.Action == "hold")
+		held, err := s.hold(options)
 		if err != nil {
 			return err
 		}
@@ -135,8 +124,6 @@ func (s *server) freeze(w http.ResponseWriter, r *http.Request) error {
 	response.Activity = estimate
 	response.HasEnded = options.Ended
 	response.WriteCounts = watcher.WriteCounts(s.root.Checkpoint())
-	response.IsSaving = response.Fingerprint == "" || estimate.Phase == activity.Saving
-	response.IsFinished = estimate.Phase == activity.Finished
 	return json.NewEncoder(w).Encode(response)
 }
 

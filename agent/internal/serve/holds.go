@@ -10,13 +10,8 @@ import (
 // A hold is the state of the task's files at one instant, which the agent preserves until the daemon has
 // copied it. Up to three exist at a time: the one being copied, the newest commit, and the next candidate.
 
-// hold captures the checkpoint folder, and with withOutput all other saved folders too. The result has no
-// fingerprint if no instant was found.
-func (s *server) hold(options sealed.Wish, withOutput bool) (heldFiles, error) {
-	folders := []*sealed.Folder{s.folders["checkpoint"]}
-	if withOutput {
-		folders = append(folders, s.folders["output"])
-	}
+// hold captures all saved folders. The result has no fingerprint if no instant was found.
+func (s *server) hold(options sealed.Wish) (heldFiles, error) {
 	s.SetSaved(false)
 	watcher := s.watcher(taskWatcherKey)
 	if watcher != nil && watcher.HasUnwatchedFolders() {
@@ -24,12 +19,12 @@ func (s *server) hold(options sealed.Wish, withOutput bool) (heldFiles, error) {
 			"Commit after each save to rule that out.")
 	}
 	held := heldFiles{Hold: options.Hold, isQuiet: true}
-	frozen, err := sealed.Freeze(watcher, options, folders...)
+	frozen, err := sealed.Freeze(watcher, options, s.folders["checkpoint"], s.folders["output"])
 	if frozen == nil {
 		held.Problem = "the files kept changing, and the command could not be paused"
 		return held, err
 	}
-	held.FrozenFolder, held.Output = frozen.Folders[0], frozen.Folders[len(folders)-1]
+	held.FrozenFolder, held.Output = frozen.Folders[0], frozen.Folders[1]
 	held.ScratchBytes, held.PausedMs = frozen.ScratchBytes, frozen.Paused.Milliseconds()
 	held.Problem, held.isQuiet = frozen.Problem, frozen.IsQuiet
 	s.saves.Lock()

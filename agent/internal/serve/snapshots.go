@@ -49,8 +49,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	options.Have = request.Have
 	options.IsFrozen = request.IsFrozen
 	options.Hold = request.Hold
-	// Daemons up to release 0.4.0 name no holds, and do not say which snapshot is the last.
-	options.IsResult = request.IsResult || request.Hold == "" && options.Ended
+	options.IsResult = request.IsResult
 	options.ScratchBytes = request.ScratchBytes
 	if request.IsFrozen {
 		s.saves.Lock()

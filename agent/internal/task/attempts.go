@@ -16,6 +16,7 @@ import (
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/net/proxy"
 	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/protocol"
 	"dekuper.io/agent/internal/sessions/frames"
 )
 
@@ -48,8 +49,6 @@ type Order struct {
 	CacheBytes int64
 	// Round counts the runs in this pod. Each has a log of its own.
 	Round int
-	// TakesCommits: the daemon answers `isCommitting`.
-	TakesCommits bool
 	// Exclude has the patterns for the paths that snapshots leave out.
 	Exclude []string
 	// OwnVariables names the user's variables. It is nil unless several runs may share this pod's setup.
@@ -133,7 +132,7 @@ func (a *Attempts) Now() (State, Order) {
 	a.lock.Lock()
 	defer a.lock.Unlock()
 	state := a.state
-	state.LogBytes, state.Features = a.log.size(), features
+	state.LogBytes, state.Protocol = a.log.size(), protocol.Number
 	state.Sent, state.Received = a.Traffic.Sent.Load(), a.Traffic.Received.Load()
 	state.HasSaved, state.IsCommitting = a.hasSaved.Load(), a.isCommitting.Load()
 	state.IsInSetup = state.Phase == Running && a.isInSetup.Load()

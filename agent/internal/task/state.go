@@ -25,9 +25,9 @@ type State struct {
 	// ExtendedSeconds is the time by which the attempt's time limit was moved.
 	ExtendedSeconds int `json:"extendedSeconds,omitempty"`
 	// Bytes to and from the Internet.
-	Sent     int64    `json:"sent,omitempty"`
-	Received int64    `json:"received,omitempty"`
-	Features []string `json:"features"`
+	Sent     int64 `json:"sent,omitempty"`
+	Received int64 `json:"received,omitempty"`
+	Protocol int   `json:"protocol"`
 	// HasSaved: the command may have begun a save since the last snapshot. IsCommitting: a program waits for a snapshot.
 	HasSaved     bool `json:"hasSaved,omitempty"`
 	IsCommitting bool `json:"isCommitting,omitempty"`
@@ -63,9 +63,6 @@ func (s State) HasSucceeded() bool {
 func (s State) IsKilled() bool {
 	return s.Reason == killed || s.ExitCode != nil && (*s.ExitCode == exitKilled || s.Reason == exited && *s.ExitCode > exitSignals)
 }
-
-// features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "split-downloads", "private-files", "pod-checks", "exclude", "slurm", "slurm-site", "inherit", "setup-inputs", "signal", "roles"}
 
 // Exit codes after a signal, as in a shell.
 const (

@@ -28,8 +28,7 @@ func CopyPython(agent string) error {
 	if !exists || folder == pythonPackageDir(agent) {
 		return nil
 	}
-	// Remove any earlier copy. Daemons up to version 0.2.0 copy the package in an init container, which may
-	// run twice.
+	// Kubernetes may run a postStart hook twice, and os.CopyFS overwrites no file.
 	if err := os.RemoveAll(pythonPackageDir(agent)); err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 {{- $name := printf "%s-check" .Release.Name }}
 {{- $isRunning := dig "status" "readyReplicas" 0 (lookup "apps/v1" "Deployment" .Release.Namespace .Release.Name) }}
-# Before Helm changes anything, the new image checks the new settings. If it refuses them, Helm prints why and stops.
+# Before Helm changes anything, the new image checks the new settings, and that it can take over the runs. If it refuses, Helm prints why and stops.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -24,7 +24,7 @@ metadata:
   annotations:
     helm.sh/hook: {{ ternary "post-install,post-upgrade" "pre-install,pre-upgrade" $isAfter }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed{{ if and $isRunning (not $isAfter) }},hook-succeeded{{ end }}
 spec:
   restartPolicy: Never
   {{- with .Values.pullSecret }}

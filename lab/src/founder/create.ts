@@ -98,7 +98,7 @@ export const create: Handler<CreateOptions> = async (context, [typedName = ""], 
       );
       if (renewed.length > 0)
         out.paragraph(
-          `New images: ${renewed.join(", ")}. Members and workstations switch to them by themselves. Upgrade Dekuper on the workstations too, because an old release refuses them.`,
+          `New images: ${renewed.join(", ")}. Members and workstations switch to them by themselves. Upgrade Dekuper on them too.`,
         );
       for (const text of former === undefined ? [] : describeChange(former, lab, revoked))
         out.warningParagraph(text);

@@ -1,6 +1,6 @@
 /**
  * Gives a published lab another address or certificate. The others follow the signed network file wherever it points, so an
- * address is published only after it has led to this machine. A move keeps the certificate, which older clients pin for ever.
+ * address is published only after it has led to this machine.
  */
 import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
@@ -41,14 +41,13 @@ export async function changeAddress(
 
 /** Says what the founder must know about a change of the address or the certificate. */
 export function describeChange(before: Lab, after: Lab, revoked: number): string[] {
-  const byFile = `send them ${pathIn(after.folder, "network")} for \`dekuper market join FILE\``;
   const hasMoved = before.url !== after.url;
   const isReplaced = before.network.lab?.certificate !== after.network.lab?.certificate;
   return [
     hasMoved &&
       `Members and workstations follow to ${after.url} when they next reach ${before.url}, so let ${hostOf(before.url)} lead here for as long as you can. Whoever misses that runs \`dekuper market join ${after.url}\`, or on a workstation \`sudo dekuper node join ${after.url}\`.`,
     isReplaced &&
-      `The old certificate is gone. Members and workstations take the new one by themselves, except those with an old release: have them upgrade, or ${byFile}.`,
+      "The old certificate is gone. Members and workstations take the new one by themselves.",
     revoked > 0 && `Revoked ${plural(revoked, "open invitation")} with the old certificate.`,
     (hasMoved || isReplaced) && "Make a new backup, because a restore on another machine would undo this.",
   ].filter((text) => typeof text === "string");

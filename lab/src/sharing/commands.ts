@@ -4,7 +4,6 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   clusterLayout,
-  mountsSharedFolders,
   readSharedFolders,
   type SharedFolder,
   writeSharedFolders,
@@ -46,14 +45,6 @@ export const share: Handler<ShareOptions> = async (context, [typed = ""], { user
     if ((user ?? group) !== undefined) throw new DekuperError("USAGE", "--user and --group need a folder.");
     return resultOf(readSharedFolders(layout));
   }
-  if (!mountsSharedFolders(layout))
-    throw new DekuperError(
-      "WRONG_STATE",
-      "This machine's Kubernetes is from a release without shared folders.",
-      {
-        hint: "Drain the node, and upgrade it with `sudo dekuper node join`.",
-      },
-    );
   const node = await loadOwnNode(context, files.config);
   const path = resolve(typed);
   const folder: SharedFolder = {

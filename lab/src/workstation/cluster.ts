@@ -7,7 +7,6 @@ import {
   buildAgent,
   clusterLayout,
   defaultCacheDir,
-  mountsSharedFolders,
   offerRealGpus,
   type PrepareOptions,
   type Progress,
@@ -122,9 +121,8 @@ export function workingCluster(
 /** Returns the folders that pods get now. A damaged list shares nothing, and `dekuper node share` says why. */
 export function sharedFoldersOf({ files, record }: Pick<Workstation, "files" | "record">): SharedFolder[] {
   if (record.kubeconfig !== undefined) return [];
-  const layout = clusterLayout(files.cluster);
   try {
-    return mountsSharedFolders(layout) ? readSharedFolders(layout) : [];
+    return readSharedFolders(clusterLayout(files.cluster));
   } catch {
     return [];
   }

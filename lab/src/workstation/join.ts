@@ -59,9 +59,9 @@ export const join: Handler<JoinOptions> = async (context, [text = ""], options) 
   mkdirSync(files.service, { recursive: true, mode: 0o700 });
   const lock = await acquireLock(setupLockOf(files));
   await setUp(context, plan).finally(() => lock.release());
-  const { node, drain, reachability, gpuWarnings = [] } = await untilSelling(context, plan);
+  const { node, drain, reachability, gpuWarnings } = await untilSelling(context, plan);
   const { provider: name, owner } = loadConfig(files.config, record.env);
-  const address = reachability?.announce[0]?.split("/")[2];
+  const address = reachability.announce[0]?.split("/")[2];
   // Without a card, the daemon warns that a GPU price has no use. The plan has said why.
   if (record.expects.gpus || record.kubeconfig !== undefined)
     for (const { words, hint } of gpuWarnings) context.out.warn(`${words}. ${hint}`);
@@ -101,7 +101,7 @@ async function setUp(context: CommandContext, plan: JoinPlan): Promise<void> {
   if (plan.packages.length > 0) await installPackages();
   if (record.kubeconfig !== undefined) await askForRegistry(context, plan);
   await installPrograms(plan, step("installing the programs"));
-  refuseActiveRuns(files, plan.config);
+  await refuseActiveRuns(files, plan.config);
   await stopService(env);
   await stopEmbedded();
   try {
@@ -164,7 +164,7 @@ async function askForRegistry(context: CommandContext, { files, network }: JoinP
 /** Every node lacks its endorsement for a moment after it has registered. */
 export function describeSelfTest(
   problem: { readonly reason: string; readonly words: string } | undefined,
-  warnings: NodeStatus["gpuWarnings"],
+  warnings: NodeStatus["gpuWarnings"] | undefined,
 ): string | undefined {
   return problem?.reason === "not-endorsed"
     ? "waiting for the lab to admit the node"

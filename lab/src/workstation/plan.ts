@@ -4,7 +4,7 @@ import { totalmem } from "node:os";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { clusterLayout, defaultCacheDir, describeGpus } from "@dekuper/kubernetes";
-import { nodeAddressOf, type OracleConfig, readHoldings } from "@dekuper/node";
+import { nodeAddressOf, type OracleConfig, readHoldings, requireDrained } from "@dekuper/node";
 import { DekuperError, type Network, networkSchema, refreshLab } from "@dekuper/protocol";
 import { lockHolder } from "@dekuper/protocol/host";
 import {
@@ -108,7 +108,7 @@ export async function planJoin(
     env: serviceVariables(env),
   };
   const config = previewConfig(files, record);
-  refuseActiveRuns(files, config);
+  await refuseActiveRuns(files, config);
   if (!lockHolder(serviceLockOf(files))) await checkPorts([...labPortsOf(config), config.httpPort]);
   warnings.push(...(await findRisks(files, config, kubeconfig, env)));
   const { network, networkText } = await findLab(files, invitation, movedTo, context.signal);
@@ -122,8 +122,9 @@ export async function planJoin(
 }
 
 /** A repeated join restarts the cluster, which ends its pods. */
-export function refuseActiveRuns(files: WorkstationFiles, { stateDir }: OracleConfig): void {
-  const count = lockHolder(serviceLockOf(files)) ? readHoldings(stateDir).runs.length : 0;
+export async function refuseActiveRuns(files: WorkstationFiles, config: OracleConfig): Promise<void> {
+  await requireDrained(config);
+  const count = lockHolder(serviceLockOf(files)) ? readHoldings(config.stateDir).runs.length : 0;
   if (count === 0) return;
   throw new DekuperError(
     "WRONG_STATE",

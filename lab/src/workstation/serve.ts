@@ -8,7 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterLayout, type Progress, patienceWith, stopCluster } from "@dekuper/kubernetes";
-import { loadConfig, type NodeRuns, networkOf, readHoldings, runOracle } from "@dekuper/node";
+import { loadConfig, type NodeRuns, networkOf, readHoldings, requireDrained, runOracle } from "@dekuper/node";
 import { currentNetwork } from "@dekuper/protocol";
 import { acquireLock } from "@dekuper/protocol/host";
 import { useProxy } from "@dekuper/protocol/node";
@@ -21,7 +21,7 @@ import {
   type Workstation,
   workingCluster,
 } from "./cluster.ts";
-import { updatePrograms } from "./config.ts";
+import { type Programs, updatePrograms } from "./config.ts";
 import { followLab, keepNetworkFile, refreshIfReachable } from "./follow-lab.ts";
 import { requireRoot } from "./machine.ts";
 import { notJoined, readRecord } from "./record.ts";
@@ -56,14 +56,18 @@ export const serve: Handler = async ({ env, out, signal }) => {
   const lock = await acquireLock(serviceLockOf(files));
   try {
     using _updates = keepNetworkFile(files, joined, onProgress);
+    // A cluster that has outlived the daemon of another protocol would give pods that daemon's agent.
+    if ((await requireDrained(config)) && isEmbedded) await stopCluster(files.cluster);
     if (isEmbedded && workingCluster(files) === undefined) {
       await awaitHardware(workstation, onProgress, signal);
       // The cluster pulls the images that it lacks, and the lab may have changed while this machine was off.
       await refreshIfReachable(joined, signal);
     }
-    updatePrograms(files, await openCluster(workstation, { onProgress, signal }));
-    onProgress(`Restarting, because ${await runDaemon(workstation, { onProgress, signal, shutdown })}.`);
-    await stopCluster(files.cluster);
+    const programs = await openCluster(workstation, { onProgress, signal });
+    updatePrograms(files, programs);
+    const reason = await runDaemon(workstation, { onProgress, signal, shutdown, programs });
+    onProgress(`Restarting, because ${reason}.`);
+    if (isEmbedded) await stopCluster(files.cluster);
     signal.throwIfAborted();
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -97,9 +101,10 @@ interface Serving {
   /** Fires at SIGTERM. */
   readonly signal: AbortSignal;
   readonly shutdown: Shutdown;
+  readonly programs: Programs;
 }
 
-/** Runs the daemon until the cluster must restart, and returns why. */
+/** Runs the daemon until it or its cluster must restart, and returns why. */
 async function runDaemon(workstation: Workstation, serving: Serving): Promise<string> {
   const over = new AbortController();
   const reload = (text?: string) => loadConfig(workstation.files.config, process.env, text);
@@ -125,7 +130,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   using inhibitor = new SleepInhibitor(serving.onProgress);
   try {
     const signal = AbortSignal.any([serving.signal, over.signal]);
-    return await Promise.race([ended, untilRestart(workstation, hasRuns, inhibitor, signal)]);
+    return await Promise.race([ended, untilRestart(workstation, serving.programs, hasRuns, inhibitor, signal)]);
   } finally {
     if (serving.signal.aborted && runs !== undefined) await serving.shutdown.saveRuns(runs);
     over.abort();
@@ -135,15 +140,21 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
 }
 
 async function untilRestart(
-  { files, record }: Workstation,
+  workstation: Workstation,
+  { agentImage }: Programs,
   hasRuns: () => boolean,
   inhibitor: SleepInhibitor,
   signal: AbortSignal,
 ): Promise<string> {
+  const { files, record } = workstation;
   for (let waitedMs = POLL_MS; ; waitedMs += POLL_MS) {
     inhibitor.set(hasRuns());
     await sleep(POLL_MS, undefined, { signal });
-    if (record.kubeconfig !== undefined) continue;
+    if (record.kubeconfig !== undefined) {
+      const { agent = agentImage } = workstation.network.images;
+      if (agent !== agentImage && !hasRuns()) return "the lab has a new agent image";
+      continue;
+    }
     const running = workingCluster(files);
     if (running === undefined) return "the cluster has stopped, or its certificates are not valid";
     if (waitedMs % HARDWARE_MS !== 0) continue;

@@ -211,8 +211,6 @@ export interface SnapshotRequest {
   readonly isResult?: boolean | undefined;
   /** If true, files that look half-written are marked as such in the snapshot. */
   readonly isCut?: boolean;
-  /** Folders to exclude from the snapshot. Only agents of Dekuper 0.3.0 honour this. */
-  readonly heldBack?: readonly string[];
 }
 
 /** A copy of a worker's folder, stored as encrypted chunks on the node's disk. */
@@ -300,8 +298,8 @@ export interface ClusterDriver {
    * `observe` does not return `running`.
    */
   run(key: LeaseRef, order: StartAttemptRequest, parts: ChunkStorage, signal: AbortSignal): Promise<void>;
-  /** Gives the pods and the running commands more time. Safe to repeat. Needs the feature `extend`. */
-  extend?(key: LeaseRef, order: TimeLimitExtension, signal: AbortSignal): Promise<void>;
+  /** Gives the pods and the running commands more time. Safe to repeat. */
+  extend(key: LeaseRef, order: TimeLimitExtension, signal: AbortSignal): Promise<void>;
   /**
    * Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. A save that is being written
    * gets longer, unless any call has `isUrgent`. Does not wait for their end.
@@ -320,15 +318,15 @@ export interface ClusterDriver {
     parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
-  /** @internal Describes or freezes a worker's files. Returns undefined if its agent is too old. */
-  freeze?(
+  /** @internal Describes or freezes a worker's files. */
+  freeze(
     key: LeaseRef,
     rank: number,
     signal: AbortSignal,
     request: FreezeRequest,
-  ): Promise<WorkerFileState | undefined>;
+  ): Promise<WorkerFileState>;
   /** @internal Undoes `freeze`. */
-  thaw?(key: LeaseRef, rank: number, request: ThawRequest, signal: AbortSignal): Promise<void>;
+  thaw(key: LeaseRef, rank: number, request: ThawRequest, signal: AbortSignal): Promise<void>;
   /**
    * Reads a worker's stdout and stderr, starting at byte `offset`. The returned `offset` is higher if the agent has
    * discarded those bytes. The stream also ends at such a gap, so call again from there. With `follow`, it continues until
@@ -340,7 +338,7 @@ export interface ClusterDriver {
    * the port.
    */
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
-  /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
+  /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached. */
   admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentSshEndpoint | undefined>;
   /** Returns the current resource usage of a worker's container. Set `disk` to false to skip measuring its files. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;

@@ -266,7 +266,7 @@ class KubernetesDriver implements ClusterDriver {
     rank: number,
     signal: AbortSignal,
     request: FreezeRequest,
-  ): Promise<WorkerFileState | undefined> {
+  ): Promise<WorkerFileState> {
     return withDriverErrors("hold the files", async () =>
       freeze(await this.worker(key, rank, signal), signal, request),
     );

@@ -97,8 +97,6 @@ export interface LeaseObservation extends LeaseRef {
   readonly extendedSeconds?: number;
   /** True while a worker runs the task's setup script. */
   readonly isInSetup?: boolean;
-  /** The features that both the daemon and these pods' possibly older agents support. Unset until an agent has reported. */
-  readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */
   readonly traffic?: InternetTraffic;
   /** sha-256 of the image's manifest, as the container runtime resolved it. */

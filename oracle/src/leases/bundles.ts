@@ -20,7 +20,7 @@ import {
   type StoredBundle,
   type StoredTree,
 } from "../storage/journal/leases.ts";
-import { currentSnapshotOf, retainedBundlesOf } from "../storage/journal/snapshots.ts";
+import { retainedBundlesOf } from "../storage/journal/snapshots.ts";
 import type { FrozenFiles } from "./freezing.ts";
 import { retainInitialSnapshot } from "./given-save.ts";
 import type { PodRanks } from "./places.ts";
@@ -101,12 +101,7 @@ export class BundleCopier {
     const arriving = places.map((_, place) => incomingPinName(lease, folder, place));
     await this.prune(lease, folder, arriving);
     const trees = await this.treesOf(lease, folder, job);
-    // Older agents cannot freeze files, so the two folders need not match. Reuse this one's last bundle and let the other
-    // advance.
-    if (trees === undefined)
-      return frozen.moments.length === 0
-        ? currentSnapshotOf(this.deps.journal.find(lease) ?? lease)[folder]
-        : "void";
+    if (trees === undefined) return "void";
     const bundle = await this.seal(lease, folder, trees);
     if (bundle !== undefined) memory.last = { states, bundle };
     return bundle;
@@ -311,7 +306,7 @@ function frozenFolderOf(
   { moments }: FrozenFiles,
   folder: SnapshotFolderName,
   place: number,
-): WorkerFileState["output"] {
+): WorkerFileState["output"] | undefined {
   const held = folder === "output" ? moments[place]?.output : moments[place];
   return held?.state ? held : undefined;
 }

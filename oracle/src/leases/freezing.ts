@@ -45,13 +45,10 @@ export interface FileFreezerDeps {
 /** The state of the files that the workers have frozen for a snapshot. */
 export interface FrozenFiles {
   readonly kind: SnapshotKind;
-  /**
-   * Each worker's file state, by `NODE_RANK`. Undefined for a lost worker, and for agents up to Dekuper 0.2.0, which
-   * cannot freeze files.
-   */
+  /** Each worker's file state, by `NODE_RANK`. Undefined for a lost worker. */
   readonly moments: readonly (WorkerFileState | undefined)[];
   readonly hasEnded: boolean;
-  /** The agents' name for these files. Undefined for agents up to Dekuper 0.4.0, which have one hold at a time. */
+  /** The agents' name for these files. */
   readonly hold?: string | undefined;
   /** When the files were frozen, in Unix seconds, and the training steps that had been logged by then. */
   readonly takenAt: number;
@@ -100,8 +97,6 @@ export class FileFreezer {
     const search = this.searchOf(lease);
     for (let began = clock.now(), tries = 1; ; ) {
       const looks = await this.ask(lease, places, signal, { action: "look" });
-      if (looks.some((moment, place) => moment === undefined && places[place] !== undefined))
-        return { ...this.describe(lease, "preferred", []), hasEnded: lease.run !== undefined };
       const isCommit = !haveEnded(looks) && looks.some((moment) => moment?.isCommitting);
       if (isOnlyForCommit && !isCommit) return undefined;
       const commit = this.heldCommit(lease, looks);
@@ -151,13 +146,13 @@ export class FileFreezer {
     { hold, kind, moments = [] }: Partial<FrozenFiles>,
   ): Promise<void> {
     const signal = AbortSignal.timeout(THAW_TIMEOUT_MS);
-    const saver = moments.findIndex((moment) => moment?.isSaving);
+    const saver = moments.findIndex((moment) => moment?.activity.phase === "saving");
     const speaker = kind === "cut" ? Math.max(0, saver) : -1;
     await Promise.allSettled(
       places.map(
         (rank, at) =>
           rank !== undefined &&
-          this.deps.driver.thaw?.(lease, rank, { hold, isTorn: at === speaker }, signal),
+          this.deps.driver.thaw(lease, rank, { hold, isTorn: at === speaker }, signal),
       ),
     );
   }
@@ -179,7 +174,7 @@ export class FileFreezer {
   ): Promise<FrozenFiles["moments"]> {
     return Promise.all(
       places.map((rank) =>
-        rank === undefined ? undefined : this.deps.driver.freeze?.(lease, rank, signal, request),
+        rank === undefined ? undefined : this.deps.driver.freeze(lease, rank, signal, request),
       ),
     );
   }
@@ -201,11 +196,11 @@ export class FileFreezer {
     );
     const hasEnded = haveEnded(moments);
     // If no worker has written since it froze its files, all frozen copies show the same instant.
-    const needsCheck = places.length > 1 && !hasEnded && moments.every((moment) => moment?.activity);
+    const needsCheck = places.length > 1 && !hasEnded && !moments.includes(undefined);
     const after = needsCheck ? await this.ask(lease, places, limit.signal, { action: "look" }) : moments;
     const kind = this.judge(lease, moments, search);
     if (kind === undefined) return undefined;
-    const isExact = after.every((one, place) => one?.activity?.events === moments[place]?.activity?.events);
+    const isExact = after.every((one, place) => one?.activity.events === moments[place]?.activity.events);
     const isAgreed =
       kind === this.judge(lease, after, search) &&
       (isExact || isLastTry || clock.now() - began >= SLOW_FREEZE_MS);
@@ -267,7 +262,7 @@ export class FileFreezer {
   ): SnapshotKind | undefined {
     const [now, steps] = [this.deps.clock.now() / 1000, this.deps.stepsOf(lease)];
     const present = moments.filter((moment) => moment !== undefined);
-    search.isStarting = present.some(({ activity }) => activity?.phase === "starting");
+    search.isStarting = present.some(({ activity }) => activity.phase === "starting");
     search.apart = trackCheckpointSkew(present, search.apart, now);
     search.since = search.isStarting ? undefined : (search.since ?? now);
     const kind = decideSnapshotKind(present, {

@@ -32,8 +32,7 @@ export async function retainInitialSnapshot(
     const trees = digest && (await new TaskDataStore(blobs).treesOf(digest, key).catch(ignoreBlobNotFound));
     if (digest === undefined || trees === undefined) continue;
     const pin = savedPinPrefixOfKind(lease, folder) + digest;
-    // Snapshot chunks are uploaded per rank, separately from the inputs, unless the client is old or the snapshot has more
-    // workers than this lease.
+    // Snapshot chunks are uploaded per rank, separately from the inputs, unless the snapshot has more workers than this lease.
     const from = ranked.length > 0 && trees.length <= envelope.workers ? ranked : uploads;
     // A consumer could list other consumers' chunks as its own uploads, and must not gain read access to them.
     await blobs.addSalted(pin, from, key.salt);

@@ -31,7 +31,7 @@ function frozenBytesOf({ envelope }: LeaseRecord, { frozen, skipsCheckpoint }: C
     (sum, held) =>
       sum +
       (skipsCheckpoint ? 0 : (held?.bytes ?? 0)) +
-      Math.min(held?.output?.bytes ?? 0, envelope.outputBytes),
+      Math.min(held?.output.bytes ?? 0, envelope.outputBytes),
     0,
   );
 }

@@ -262,7 +262,7 @@ export class SnapshotScheduler {
         this.deps,
       );
     const hurry = budgets.length > 0 && !frozen.hasEnded ? background?.hurry.signal : undefined;
-    const stopServing = frozen.hold && background ? this.serveCommits(lease, job, background) : undefined;
+    const stopServing = background ? this.serveCommits(lease, job, background) : undefined;
     let staysFrozen = false;
     schedule.copying = frozen;
     schedule.unfinished = undefined;
@@ -283,7 +283,7 @@ export class SnapshotScheduler {
       onCopied?.(lease, { seconds: tookMs / 1000, bytes, scratchBytes });
       return taken;
     } catch (error) {
-      staysFrozen = frozen.kind === "commit" && frozen.hold !== undefined && !frozen.hasEnded;
+      staysFrozen = frozen.kind === "commit" && !frozen.hasEnded;
       schedule.waitingSince ??= began;
       if (!hurry?.aborted || limit.signal.aborted) throw error;
       staysFrozen = true;

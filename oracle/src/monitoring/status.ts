@@ -15,24 +15,20 @@ export interface NodeStatus {
   readonly node: Address;
   readonly peerId: string;
   readonly multiaddrs: readonly string[];
-  /** Not reported by release 0.1.0 of the daemon. */
-  readonly reachability?: Reachability;
+  readonly reachability: Reachability;
   readonly headBlock: number | undefined;
   /** The message of the first entry in `problems`. */
   readonly problem: string | undefined;
   /** The reasons why the node is not accepting orders. */
   readonly problems: readonly HealthProblem[];
-  /** Not reported by release 0.2.0 of the daemon or earlier. */
-  readonly gpuWarnings?: readonly HealthWarning[];
-  /** Not reported by release 0.3.0 of the daemon or earlier. */
-  readonly configWarnings?: readonly HealthWarning[];
+  readonly gpuWarnings: readonly HealthWarning[];
+  readonly configWarnings: readonly HealthWarning[];
   /** @internal The findings about rented GPUs, which the doctor cannot test itself. */
   readonly rentedGpuChecks?: readonly DoctorCheck[];
   /** @internal The daemon's test of its copies, which needs the running store. Unset if that test is off. */
   readonly copySpeedCheck?: DoctorCheck | undefined;
   readonly drain: Drain | undefined;
-  /** Not reported by release 0.2.0 of the daemon or earlier. */
-  readonly formerKeys?: readonly FormerOperatorKey[];
+  readonly formerKeys: readonly FormerOperatorKey[];
   readonly leases: readonly LeaseStatus[];
   readonly gpus: { readonly sold: number; readonly free: number };
   readonly heartbeats: { readonly peers: number; readonly received: number };

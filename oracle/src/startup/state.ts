@@ -14,7 +14,7 @@ import type { OracleConfig } from "../config/schema.ts";
 import { MeshKeys } from "../peers/mesh/keys.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { createBlobStore } from "../storage/chunks/blob-store.ts";
-import { migrateChunkRowsToPins } from "../storage/chunks/released-parts.ts";
+import { migrateChunkRowsToPins } from "../storage/older-formats/chunk-rows.ts";
 import { Database } from "../storage/journal/database.ts";
 import { LeaseJournal } from "../storage/journal/leases.ts";
 import { TicketJournal } from "../storage/journal/tickets.ts";
@@ -43,17 +43,24 @@ export interface DaemonState {
   readonly linkKeys: MeshKeys;
 }
 
+interface StateHooks {
+  /** Called once the folder is locked, and before any database is opened or migrated. */
+  readonly onLocked?: () => Promise<unknown>;
+  readonly onStep?: ((step: string) => void) | undefined;
+}
+
 /** Locks the state folder and decrypts the operator key. Throws `STATE_LOCKED`, `KEYSTORE_INVALID` or `CHAIN_CHANGED`. */
 export async function openState(
   config: OracleConfig,
   deployment: Deployment,
   life: Lifetime,
   log: Pick<OracleLog, "warn">,
-  onStep?: (step: string) => void,
+  { onLocked, onStep }: StateHooks = {},
 ): Promise<DaemonState> {
   const { stateDir } = config;
   const folder = openStateFolder(stateDir, () => applyStagedBackup(config));
   life.onStop(() => folder.release());
+  await onLocked?.();
   const key = await readKeystore(config.keystore, readKeystorePassword(config));
   const secret = key.reveal() as Hex;
   const db = new Database(stateDir);

@@ -1,6 +1,7 @@
 import { createServer, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import { type Duplex, duplexPair } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { PROTOCOL } from "@dekuper/protocol";
 import type { AgentState } from "../../src/cluster/agents/agent-state.ts";
 import { atWait } from "./builders.ts";
 
@@ -55,7 +56,7 @@ export class FakeAgent {
   /** Tells a new state to everyone who follows the events. */
   say(change: Partial<AgentState>): void {
     this.state = { ...this.state, ...change };
-    for (const stream of this.followers) stream.write(`${JSON.stringify(this.state)}\n`);
+    for (const stream of this.followers) stream.write(`${JSON.stringify({ ...this.state, protocol: PROTOCOL })}\n`);
   }
 
   /** Breaks all connections. */
@@ -71,7 +72,7 @@ export class FakeAgent {
       stream.respond();
       this.followers.add(stream);
       stream.once("close", () => this.followers.delete(stream));
-      stream.write(`${JSON.stringify(this.state)}\n`);
+      stream.write(`${JSON.stringify({ ...this.state, protocol: PROTOCOL })}\n`);
       return;
     }
     if (this.join !== undefined) {

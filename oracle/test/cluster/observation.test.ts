@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { FEATURES } from "@dekuper/protocol";
-import { agentStateSchema } from "../../src/cluster/agents/agent-state.ts";
+import { PROTOCOL } from "@dekuper/protocol";
+import { parseAgentState } from "../../src/cluster/agents/agent-state.ts";
 import { podReplacedError } from "../../src/cluster/agents/session.ts";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import {
@@ -256,28 +257,24 @@ describe("commands that an agent has ended", () => {
 
 describe("agents of other releases", () => {
   const two = aLease([aPod(0), aPod(1)]);
-  const current = {
-    ...atWait,
-    features: [
-      ..."restore mask-secrets extend volumes keep torch torch-shards shards long-grace saves split split-downloads private-files pod-checks inherit exclude slurm slurm-site setup-inputs signal roles".split(
-        " ",
-      ),
-      "of-a-later-release",
-    ],
-  };
+  const parse = (state: object) => parseAgentState(JSON.stringify({ protocol: PROTOCOL, ...state }));
 
-  it("take away the features that one of them lacks", () => {
-    assert.equal(observe(two).features, undefined);
-    assert.deepEqual(observe(two, saying(current, current)).features, FEATURES);
-    assert.deepEqual(
-      observe(two, saying(current, atWait)).features,
-      FEATURES.filter((name) => !current.features.includes(name)),
-    );
+  it("are never ready if they have another protocol number, or none", () => {
+    for (const protocol of [PROTOCOL - 1, PROTOCOL + 1, undefined]) {
+      const { stage, reason } = observe(two, saying(parse(atWait), parse({ ...atWait, protocol })));
+      assert.deepEqual([stage, reason], ["pending", "AgentMismatch"]);
+    }
+    assert.equal(observe(two, saying(parse(atWait), parse(atWait))).stage, "ready");
+  });
+
+  it("get their number from a Go constant that equals the daemon's", () => {
+    const source = readFileSync(new URL("../../../agent/internal/protocol/number.go", import.meta.url), "utf8");
+    assert.equal(Number(/^const Number = (\d+)$/m.exec(source)?.[1]), PROTOCOL);
   });
 
   it("may report fields, phases and reasons that the daemon does not know", () => {
-    const paused = agentStateSchema.parse({ ...atWork(), phase: "paused", temperature: 70 });
-    const ended = agentStateSchema.parse(atEnd({ reason: "too-hot", exitCode: 3 }));
+    const paused = parse({ ...atWork(), phase: "paused", temperature: 70 });
+    const ended = parse(atEnd({ reason: "too-hot", exitCode: 3 }));
     assert.equal(observe(two, saying(paused, ended)).stage, "running");
     assert.equal(observe(two, saying(atEnd(), ended)).end?.exitCode, 3);
   });

@@ -34,11 +34,6 @@ describe("a pod that the kubelet has not reported yet", () => {
     assert.equal(observe(atWait, [unreported, gateway as PodJson])?.isReadyEarly, undefined);
   });
 
-  it("tells what its agent can do, so that no order counts on more", () => {
-    const features = observe({ ...atWait, features: ["extend"] })?.features;
-    assert.deepEqual([features?.includes("extend"), features?.includes("mask-secrets")], [true, false]);
-  });
-
   it("gets parts over the link, and the rest on the direct way once it has an address", async (t) => {
     const agent = new FakeAgent();
     const link = Object.assign(new AgentConnection(agent.open, () => undefined), { isEarly: true });
@@ -109,25 +104,5 @@ describe("a pod whose containers have started without the agent", () => {
     const refused = waiting("CreateContainerError");
     const uncopied = aPod(0, { prepare: terminated(0), helper: refused, main: refused });
     assert.deepEqual(seenOf(uncopied), ["pending", "CreateContainerError", "pending", 0, 1]);
-  });
-});
-
-describe("a pod with an init container, which a daemon up to 0.2.0 has made", () => {
-  const old = (state: object) =>
-    aLease([
-      aPod(
-        0,
-        {},
-        {
-          initContainerStatuses: [{ name: "prepare", state: terminated(0) }],
-          containerStatuses: ["helper", "main"].map((name) => ({ name, state })),
-        },
-      ),
-    ]);
-
-  it("is left alone while it starts, and is ready when it runs", () => {
-    const { toReplace, toRetry } = planRemediation(old(waiting("PodInitializing")), saying());
-    assert.deepEqual([toReplace, toRetry], [[], []]);
-    assert.equal(observationOf(old(running), saying(atWait))?.stage, "ready");
   });
 });

@@ -86,9 +86,9 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
     const { files } = await folderOf(driver, lease, "output", { have });
     assert.deepEqual([`${files.get("last.pt")}`, `${files.get("late")}`], ["half\n", "late\n"]);
-    assert.partialDeepStrictEqual(await driver.freeze?.(lease, 0, soon(), { action: "look" }), {
+    assert.partialDeepStrictEqual(await driver.freeze(lease, 0, soon(), { action: "look" }), {
       hasEnded: true,
-      isFinished: false,
+      activity: { phase: "saving" },
     });
   });
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DekuperError, type Digest, FEATURES, type LeaseRef, TaskKey } from "@dekuper/protocol";
+import { DekuperError, type Digest, type LeaseRef, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
 import { leaseName } from "../../src/base/lease-name.ts";
 import type {
@@ -14,8 +14,10 @@ import type {
   Snapshot,
   StartAttemptRequest,
   TimeLimitExtension,
+  WorkerFileState,
   WorkerObservation,
 } from "../../src/cluster/driver.ts";
+import { aMoment, inPhase } from "../leases/plan/builders.ts";
 import { readTree, storeTree, type Texts } from "../trees.ts";
 
 interface Worker {
@@ -145,7 +147,6 @@ export class MemoryCluster implements ClusterDriver {
           ...(attempt === 0 || worker.isOut ? {} : { place: active.indexOf(worker) }),
         })),
         terminating: false,
-        features: FEATURES,
         ...(lease.extendedSeconds === undefined ? {} : { extendedSeconds: lease.extendedSeconds }),
         ...(this.diskFull ? { diskFull: true } : {}),
         imageDigest: `0x${"ef".repeat(32)}` as const,
@@ -218,6 +219,18 @@ export class MemoryCluster implements ClusterDriver {
   async stopMain(): Promise<void> {
     this.exit(143);
   }
+
+  async freeze(key: LeaseRef, rank: number): Promise<WorkerFileState> {
+    const { state, exitCode } = this.leases.get(leaseName(key))?.workers[rank] ?? {};
+    const held = (texts: Texts) => ({ state: JSON.stringify(texts), isEmpty: Object.keys(texts).length === 0 });
+    return aMoment({
+      ...held(this.checkpoint),
+      output: held(this.output),
+      hasEnded: state === "ended",
+      ...inPhase(state === "ended" && exitCode === 0 ? "finished" : "calm"),
+    });
+  }
+  thaw = () => Promise.resolve();
 
   async snapshot(
     key: LeaseRef,

@@ -12,7 +12,6 @@ export { type PrepareOptions, prepareCluster } from "./prepare.ts";
 export { type Progress, printProgress, tellEachSecond } from "./progress.ts";
 export type { ClusterImage, Distribution, Gpus, MachineSettings, OwnerReserve } from "./settings.ts";
 export {
-  mountsSharedFolders,
   readSharedFolders,
   type SharedFolder,
   writeSharedFolders,

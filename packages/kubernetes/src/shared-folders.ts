@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { writeFileAtomically } from "../../protocol/src/node/host/index.ts";
 import { KubernetesError } from "./errors.ts";
 import type { ClusterLayout } from "./layout.ts";
-import { type ClusterSettings, readJson } from "./settings.ts";
+import type { ClusterSettings } from "./settings.ts";
 
 export interface SharedFolder {
   /** Where pods find it. */
@@ -18,12 +18,6 @@ export interface SharedFolder {
 
 export const sharingRuncOf = ({ gpuBinDir }: Pick<ClusterSettings, "gpuBinDir">): string =>
   join(gpuBinDir, "sharing-runc");
-
-/** False for a cluster that an earlier release has started, until its next start. */
-export function mountsSharedFolders({ clusterFile }: ClusterLayout): boolean {
-  const settings = readJson<ClusterSettings>(clusterFile);
-  return settings?.workstation !== undefined && existsSync(sharingRuncOf(settings));
-}
 
 export function readSharedFolders({ sharedFoldersFile: file }: ClusterLayout): SharedFolder[] {
   if (!existsSync(file)) return [];

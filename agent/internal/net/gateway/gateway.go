@@ -127,7 +127,7 @@ func (s *Server) answer(near *net.TCPConn) {
 	near.SetDeadline(time.Time{})
 	far, err := s.open(target, s.Names)
 	if err != nil {
-		fmt.Fprint(near, encodeError(line, err))
+		fmt.Fprint(near, encodeError(err))
 		return
 	}
 	defer far.Close()

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,13 +13,6 @@ const (
 	Unreachable = "unreachable"
 )
 
-// A gateway that is replaced after an upgrade serves the agents of the release before, so it gives a reason
-// only to a caller that asks. Gateways up to 0.5.0 trim white space from a request, and refuse any further word.
-const (
-	asksForReason = "\t\n" // Ends a request.
-	refusedFor    = '='    // Begins the answer `=REASON SENTENCE`.
-)
-
 // ReasonedRefusal is a Refusal with a reason that programs can act on.
 type ReasonedRefusal struct {
 	Refusal
@@ -29,25 +21,20 @@ type ReasonedRefusal struct {
 
 func (r ReasonedRefusal) Unwrap() error { return r.Refusal }
 
-// encodeError returns the answer to a request that has opened no connection.
-func encodeError(request []byte, err error) string {
+// encodeError returns the answer to a request that has opened no connection. That of a refusal is
+// `-REASON SENTENCE`.
+func encodeError(err error) string {
 	refusal := ReasonedRefusal{Reason: Unreachable}
-	switch {
-	case !errors.As(err, &refusal) && !errors.As(err, &refusal.Refusal):
-		return fmt.Sprintf("%c%s", failed, err)
-	case bytes.HasSuffix(request, []byte(asksForReason)):
-		return fmt.Sprintf("%c%s %s", refusedFor, refusal.Reason, err)
+	if errors.As(err, &refusal) || errors.As(err, &refusal.Refusal) {
+		return fmt.Sprintf("%c%s %s", refused, refusal.Reason, err)
 	}
-	return fmt.Sprintf("%c%s", refused, err)
+	return fmt.Sprintf("%c%s", failed, err)
 }
 
 func decodeError(kind byte, text string) error {
-	switch kind {
-	case refusedFor:
-		reason, sentence, _ := strings.Cut(text, " ")
-		return ReasonedRefusal{Refusal(sentence), reason}
-	case refused:
-		return Refusal(text)
+	if kind != refused {
+		return errors.New(text)
 	}
-	return errors.New(text)
+	reason, sentence, _ := strings.Cut(text, " ")
+	return ReasonedRefusal{Refusal(sentence), reason}
 }

@@ -1,18 +1,22 @@
 package gateway
 
 import (
-	"strings"
+	"errors"
 	"testing"
 )
 
-func TestReleasedAgentsAndGatewaysExchangeRefusalsWithoutReasons(t *testing.T) {
-	if got := encodeError([]byte("token example.org:443\n"), ReasonedRefusal{"no", Unlisted}); got != "-no" {
-		t.Errorf("a released agent gets %q", got)
+func TestRefusalsReachTheAgentWithTheirReasons(t *testing.T) {
+	for sent, wanted := range map[error]error{
+		ReasonedRefusal{"not in the list", Unlisted}: ReasonedRefusal{"not in the list", Unlisted},
+		Refusal("port 25 is closed"):                 ReasonedRefusal{"port 25 is closed", Unreachable},
+	} {
+		answer := encodeError(sent)
+		if got := decodeError(answer[0], answer[1:]); got != wanted {
+			t.Errorf("%#v arrives as %#v", sent, got)
+		}
 	}
-	if extra := strings.TrimSpace(asksForReason); extra != "" {
-		t.Errorf("a released gateway takes %q for part of the port", extra)
-	}
-	if got := decodeError('-', "no"); got != Refusal("no") {
-		t.Errorf("a released gateway's answer reads as %#v", got)
+	answer := encodeError(errors.New("timed out"))
+	if got := decodeError(answer[0], answer[1:]); errors.As(got, new(Refusal)) || got.Error() != "timed out" {
+		t.Errorf("a failed connection arrives as %#v", got)
 	}
 }

@@ -48,7 +48,7 @@ func reach(ctx context.Context, way func() Way, target string) (*net.TCPConn, er
 		to := way()
 		conn, err := (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(to.Address, port))
 		if err == nil {
-			fmt.Fprintf(conn, "%s %s%s", to.Token, target, asksForReason) // If that fails, there is no answer.
+			fmt.Fprintf(conn, "%s %s\n", to.Token, target) // If that fails, there is no answer.
 			return conn.(*net.TCPConn), nil
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
+import { printTable } from "../../output/table.ts";
 import { loadDaemon } from "./daemon.ts";
 import { reduceBufferGcOverhead } from "./gc-flags.ts";
 import { createMissingKey } from "./key.ts";
@@ -16,11 +17,24 @@ interface Options {
 
 /** `dekuper node start`: runs the daemon until it is stopped. The daemon loses no state across a restart. */
 export const start: Handler<Options> = async (context, _, options) => {
-  const { checkSettings, loadConfig, networkOf, nodeAddressOf, runOracle } = await loadDaemon();
+  const { checkSettings, loadConfig, networkOf, nodeAddressOf, readHoldings, runOracle } = await loadDaemon();
   const config = loadConfig(options.config, context.env);
   if (options.check === true) {
     await checkSettings(config, context.signal);
-    return { json: { ok: true }, print: (out) => out.line("The daemon takes these settings.") };
+    const { results } = readHoldings(config.stateDir);
+    return {
+      json: { ok: true, unfetched: results },
+      print: (out) => {
+        out.line("The daemon takes these settings.");
+        if (results.length === 0) return;
+        out.paragraph("These results stay, for commands with this release's protocol to fetch:");
+        printTable(
+          out,
+          [{ title: "RUN" }, { title: "CONSUMER" }],
+          results.map(({ taskId, consumer }) => [taskId.slice(0, 10), consumer]),
+        );
+      },
+    };
   }
   if (isWorkstationConfig(options.config, context.env))
     throw new DekuperError("WRONG_STATE", "A service runs this machine's node, together with its cluster.", {

@@ -13,7 +13,7 @@ import { finished } from "node:stream/promises";
 import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../base/clock.ts";
 import { AgentRefusal, type AgentRequest } from "./agent-request.ts";
-import { type AgentState, agentStateSchema } from "./agent-state.ts";
+import { type AgentState, parseAgentState } from "./agent-state.ts";
 import type { DirectPodRoute } from "./direct-route.ts";
 
 /**
@@ -212,7 +212,7 @@ export class AgentConnection {
         const { value, done } = await Promise.race([lines.next(), broken]);
         if (done) throw new Error("the agent ended the connection");
         silence.refresh(); // on a real socket, HTTP/2 reads directly and no `data` events fire
-        const state = agentStateSchema.parse(JSON.parse(value));
+        const state = parseAgentState(value);
         if (this.session === undefined) onConnect();
         this.hear(session, state);
       }

@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, incidentsSchema } from "@dekuper/protocol";
+import { incidentsSchema, PROTOCOL } from "@dekuper/protocol";
 import { z } from "zod";
 import { gpuDeviceSchema } from "../gpu-devices.ts";
 
@@ -8,7 +8,7 @@ const timeSchema = z.number().int().min(0);
  * The state of a pod's command, as its agent reports it: one line of `GET /events`. Times are Unix
  * milliseconds by the pod's clock.
  */
-export const agentStateSchema = z.object({
+const agentStateSchema = z.object({
   /** An unknown phase from a newer agent is read as `running`, so that the daemon leaves the pod alone. */
   phase: z.string().pipe(z.enum(["waiting", "running", "ended"]).catch("running")),
   /** True if the task's container is running, so a command can start. */
@@ -17,7 +17,7 @@ export const agentStateSchema = z.object({
   gpuProblem: z.string().optional(),
   /** True if `gpuProblem` is only that another program is using a GPU. */
   isGpuInUse: z.boolean().optional(),
-  /** What the task's container has, until the first attempt. Agents up to 0.4.0 do not report it. */
+  /** What the task's container has, until the first attempt. */
   gpus: z.array(gpuDeviceSchema).optional(),
   architecture: z.string().optional(),
   /** True while the agent runs nothing, because the daemon has not confirmed the pod's network policy. */
@@ -44,7 +44,7 @@ export const agentStateSchema = z.object({
   hasSaved: z.boolean().optional(),
   /** True while a program of the task is waiting for its files to be committed in a snapshot. */
   isCommitting: z.boolean().optional(),
-  /** True while the task's setup script runs. Agents up to 0.4.0 do not report it. */
+  /** True while the task's setup script runs. */
   isInSetup: z.boolean().optional(),
   /** True if the command failed for lack of inputs that it had deleted before its restart, and another restart brings them back. */
   awaitsInputs: z.boolean().optional(),
@@ -53,43 +53,15 @@ export const agentStateSchema = z.object({
   /** Bytes to and from the Internet. */
   sent: z.number().int().min(0).optional(),
   received: z.number().int().min(0).optional(),
-  /** The features that the agent supports. Agents of Dekuper 0.1.0 do not report any. */
-  features: z.array(z.string()).optional(),
 });
-export type AgentState = z.output<typeof agentStateSchema>;
+export type AgentState = z.output<typeof agentStateSchema> & {
+  /** True if the agent has another protocol number. It then counts as never ready, whatever it reports. */
+  readonly isMismatched?: boolean;
+};
 
-/** The features that work only if the agent supports them too. */
-const AGENT_FEATURES: readonly Feature[] = [
-  "restore",
-  "mask-secrets",
-  "extend",
-  "volumes",
-  "saves",
-  "keep",
-  "torch",
-  "torch-shards",
-  "shards",
-  "long-grace",
-  "split",
-  "split-downloads",
-  "private-files",
-  "pod-checks",
-  "slurm",
-  "slurm-site",
-  "setup-inputs",
-  "exclude",
-  "inherit",
-  "signal",
-  "roles",
-];
-
-/** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */
-export function commonFeaturesOf(
-  states: readonly (AgentState | undefined)[],
-): readonly Feature[] | undefined {
-  const reported = states.filter((state) => state !== undefined);
-  if (reported.length === 0) return undefined;
-  return FEATURES.filter(
-    (name) => !AGENT_FEATURES.includes(name) || reported.every(({ features }) => features?.includes(name)),
-  );
+export function parseAgentState(line: string): AgentState {
+  const reported = JSON.parse(line);
+  return reported.protocol === PROTOCOL
+    ? agentStateSchema.parse(reported)
+    : { phase: "waiting", ready: false, attempt: 0, logBytes: 0, isMismatched: true };
 }

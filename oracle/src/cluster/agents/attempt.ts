@@ -116,7 +116,6 @@ export async function startAttempt(
         cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
         ownVariables: mayShareSetup ? Object.keys(spec.env) : undefined,
-        takesCommits: true,
         exclude: spec.output.exclude,
         notice: link === rest[0]?.link ? order.notice : undefined,
         slots: spec.resources.gpus || spec.resources.vCpus,

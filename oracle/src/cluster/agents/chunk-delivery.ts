@@ -105,7 +105,7 @@ export class ChunkDelivery {
     await inParallel(this.pods.entries(), MAX_CONCURRENT_PODS, async ([pod, { link, address }]) => {
       if (address === undefined) return;
       const body = { names: namesWhere(needs, pod, false) };
-      // Agents up to 0.4.0 answer 404. If the pod is lost instead, sending to it will say so.
+      // If the pod is lost, sending to it will say so.
       const answer = await link
         .ask({ method: "POST", path: "/share", body }, this.signal)
         .catch(() => undefined);

@@ -78,7 +78,7 @@ export class DirectPodRoute {
     return openTunnel(link, { host: this.address, port: AGENT_PORT }, until).catch(() => undefined);
   }
 
-  /** Tells the agent to accept one ssh connection. Returns undefined if it is unreachable, or of version 0.2.0 or older. */
+  /** Tells the agent to accept one ssh connection. Returns undefined if it is unreachable. */
   async admitSsh(link: AgentCaller, signal: AbortSignal): Promise<AgentSshEndpoint | undefined> {
     if ((await this.opened(link)) === undefined) return undefined;
     const answer = await link.ask({ method: "POST", path: "/ssh" }, signal).catch(() => undefined);

@@ -1,13 +1,9 @@
 import { z } from "zod";
 
-const pathSchema = z.string().max(1024);
-const boundedPathRecord = <Schema extends z.ZodType>(schema: Schema) =>
-  z.record(pathSchema, schema).refine((all) => Object.keys(all).length <= 1024);
-
 /** `look` only reports the files' state, `hold` freezes them for a snapshot, and `confirm` resumes programs awaiting a commit. */
 type FreezeAction = "look" | "hold" | "confirm";
 
-/** The body of `POST /freeze`. Agents up to Dekuper 0.4.0 read only the action, and have one hold at a time. */
+/** The body of `POST /freeze`. */
 export interface FreezeRequest {
   readonly action: FreezeAction;
   /** A name for the frozen files. */
@@ -34,13 +30,13 @@ const frozenFolderSchema = z.object({
 
 /** Frozen files. The inherited fields describe CHECKPOINT_DIR. */
 const heldFilesSchema = frozenFolderSchema.extend({
-  /** The state of the working folder and /output. Agents of Dekuper 0.3.0 omit it, and those of 0.4.0 the rest. */
-  output: frozenFolderSchema.optional(),
+  /** The state of the working folder and /output. */
+  output: frozenFolderSchema,
   hold: z.string().max(64).optional(),
   /** How much of the home and temporary folders has yet to be copied. */
-  scratchBytes: z.int().optional(),
+  scratchBytes: z.int(),
   /** How long the agent paused the command. */
-  pausedMs: z.int().optional(),
+  pausedMs: z.int(),
   /** Why a snapshot may lack some of the files. */
   problem: z.string().optional(),
 });
@@ -50,28 +46,13 @@ export const workerFileStateSchema = heldFilesSchema.extend({
   /** The newest commit that has returned to the script, until its hold is thawed. */
   commit: heldFilesSchema.optional(),
   hasEnded: z.boolean(),
-  /** True if the command succeeded, or saved a checkpoint on SIGTERM. */
-  isFinished: z.boolean(),
   /**
    * How many times the command has written each series in CHECKPOINT_DIR. A series is a set of paths that differ only in
    * numbers.
    */
-  saves: boundedPathRecord(z.int()),
-
-  /**
-   * The agent's estimate of the command's write activity: see `Estimate` in agent/internal/activity. Agents of Dekuper
-   * 0.3.0 omit this field and the next.
-   */
-  activity: z
-    .object({ phase: z.string(), quietMs: z.number(), isLarge: z.boolean(), events: z.int() })
-    .optional(),
-  isCommitting: z.boolean().optional(),
-
-  // Agents of Dekuper 0.3.0 use the following fields to report that a checkpoint is being written.
-  isSaving: z.boolean(),
-  isRepaired: z.boolean(),
-  hasNews: z.boolean(),
-  numbered: boundedPathRecord(z.array(pathSchema).max(64)),
-  heldBack: z.array(z.object({ path: pathSchema })).max(1024),
+  saves: z.record(z.string().max(1024), z.int()).refine((all) => Object.keys(all).length <= 1024),
+  /** The agent's estimate of the command's write activity: see `Estimate` in agent/internal/activity. */
+  activity: z.object({ phase: z.string(), quietMs: z.number(), isLarge: z.boolean(), events: z.int() }),
+  isCommitting: z.boolean(),
 });
 export type WorkerFileState = z.output<typeof workerFileStateSchema>;

@@ -32,13 +32,12 @@ export async function takeSnapshot(
   }
 }
 
-/** Asks the agent to freeze or describe its files. Returns undefined for agents of Dekuper 0.2.0 or older. */
+/** Asks the agent to freeze or describe its files. */
 export async function freeze(
   link: AgentConnection,
   signal: AbortSignal,
   request: FreezeRequest,
-): Promise<WorkerFileState | undefined> {
-  if ((await link.heard(signal)).features?.includes("shards") !== true) return undefined;
+): Promise<WorkerFileState> {
   return workerFileStateSchema.parse(
     await link.ask({ method: "POST", path: "/freeze", body: request }, signal),
   );

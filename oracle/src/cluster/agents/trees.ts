@@ -58,7 +58,7 @@ export async function unpackTreesInPods(
     const { link, order } = pods[pod] as UnpackingPod;
     const body = { ...order, ...(pods.length > 1 && { shares: true }) };
     const answer = await link.ask({ method: "POST", path: "/open", body }, signal);
-    const { missing, step } = answer as { missing: Digest[]; step?: number };
+    const { missing, step = 0 } = answer as { missing: Digest[]; step?: number };
     const [first] = missing;
     if (first === undefined) return;
     // An agent that keeps losing chunks repeats its list, so it is enough to count the first of them.
@@ -69,9 +69,8 @@ export async function unpackTreesInPods(
       throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${first}.`, {
         details: { name: first },
       });
-    const at = Number(step) || 0; // agents up to 0.4.0 report none
-    const waiting: WaitingStep = steps.get(at) ?? { pods: [], needs: new Map() };
-    steps.set(at, waiting);
+    const waiting: WaitingStep = steps.get(step) ?? { pods: [], needs: new Map() };
+    steps.set(step, waiting);
     waiting.pods.push(pod);
     const worker = onlyWorker(pod);
     for (const name of missing) waiting.needs.set(name, (waiting.needs.get(name) ?? 0n) | worker);

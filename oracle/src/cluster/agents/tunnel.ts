@@ -10,7 +10,7 @@ export const tunnelCredentialsSchema = z.object({ certificate: z.base64(), token
 
 /**
  * Connects to an agent over TLS at the pod's IP address, bypassing the API server. The certificate and token are first
- * fetched over the existing connection, `link`. Throws if the agent is unreachable or too old.
+ * fetched over the existing connection, `link`. Throws if the agent is unreachable.
  */
 export async function openTunnel(
   link: AgentCaller,

@@ -90,7 +90,6 @@ export function renderGateway(
               env: [
                 { name: GATEWAY_TOKEN_VARIABLE, value: options.token },
                 { name: "GATEWAY_CLOSED", value: closed.join(" ") },
-                // Not in GATEWAY_CLOSED, where agents up to 0.4.0 reject a range.
                 ...(subnets.length > 0 ? [{ name: "GATEWAY_SUBNETS", value: subnets.join(" ") }] : []),
                 { name: "GATEWAY_PRIVATE", value: named.join(" ") },
                 ...(proxy ? proxyVariables(proxy) : []),

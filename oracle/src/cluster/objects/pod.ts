@@ -264,7 +264,6 @@ function agentContainer(
  * next container once the postStart hook returns. An init container would be up to a second slower.
  */
 function agentInstallerContainer(agentImage: string): V1Container {
-  // Agents up to 0.2.0 ignore the argument `nothing` and wait for the sidecar. Under a different root they never find it.
   const root = "/pod";
   const shared = Object.values(agentMounts).map(({ name, mountPath }) => ({
     name,

@@ -6,7 +6,7 @@
 
 import { isAbsent } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { type AgentState, commonFeaturesOf } from "../agents/agent-state.ts";
+import type { AgentState } from "../agents/agent-state.ts";
 import type { JobJson, NamespaceJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
 import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
@@ -93,7 +93,6 @@ export function observationOf(
     news: stage === "running" ? earlySnapshotReason(active) : undefined,
     isInSetup: active.some(({ state }) => state?.isInSetup) || undefined,
     extendedSeconds: extendedSecondsOf(active),
-    features: commonFeaturesOf(states),
     traffic: trafficOf(workers.map(({ state }) => state)),
     imageDigest: lease.pods.map(imageDigestOf).find((digest) => digest !== undefined),
     terminating: metadata.deletionTimestamp !== undefined,

@@ -1,3 +1,4 @@
+import { PROTOCOL } from "@dekuper/protocol";
 import type { AgentState } from "../agents/agent-state.ts";
 import type { JobJson, PodJson } from "../api/kubernetes-api.ts";
 import { names, podAnnotations } from "../objects/names.ts";
@@ -36,19 +37,26 @@ export const GPUS_FAILED_REASON = "GpusFailed";
 export const GPUS_IN_USE_REASON = "GpusInUse";
 /** Our own reason for a pod whose image the cluster has given up building. */
 export const IMAGE_BUILD_FAILED_REASON = "ImageBuildFailed";
+/** Our own reason for a pod whose agent has another protocol number than the daemon. */
+export const AGENT_MISMATCH_REASON = "AgentMismatch";
 /** Our own reason for a pod that has waited too long for its network policy. */
 const POLICY_MISSING_REASON = "NetworkPolicyNotEnforced";
 
 /** What keeps a running agent from being ready. `policyProblem` comes from the `PolicyGate`. */
-type AgentObstacles = Pick<AgentState, "gpuProblem" | "isGpuInUse" | "awaitsPolicy"> & {
+type AgentObstacles = Pick<AgentState, "gpuProblem" | "isGpuInUse" | "awaitsPolicy" | "isMismatched"> & {
   readonly policyProblem?: string | undefined;
 };
 
 /** Returns why a pod is not ready for a command yet. */
 export function whyPodPending(
   pod: PodJson | undefined,
-  { gpuProblem, isGpuInUse, awaitsPolicy, policyProblem }: AgentObstacles = {},
+  { gpuProblem, isGpuInUse, awaitsPolicy, isMismatched, policyProblem }: AgentObstacles = {},
 ): PodStatusReason {
+  if (isMismatched)
+    return {
+      reason: AGENT_MISMATCH_REASON,
+      message: `The node's agent image does not speak its daemon's protocol ${PROTOCOL}.`,
+    };
   if (isGpuInUse) return describePodProblem(GPUS_IN_USE_REASON, "The pod's GPUs are not free", gpuProblem);
   if (gpuProblem !== undefined)
     return describePodProblem(GPUS_FAILED_REASON, "The pod's GPUs do not work", gpuProblem);
@@ -57,7 +65,7 @@ export function whyPodPending(
     pod.metadata?.annotations ?? {};
   if (error) return describePodProblem(IMAGE_BUILD_FAILED_REASON, "The image cannot be prepared", error);
   if (progress && !hasRunningAgent(pod)) return { message: progress.slice(0, MAX_DETAIL_LENGTH) };
-  const { conditions, initContainerStatuses, containerStatuses } = pod.status ?? {};
+  const { conditions, containerStatuses: containers = [] } = pod.status ?? {};
   const scheduled = conditions?.find(({ type }) => type === "PodScheduled");
   if (
     scheduled?.status === "False" &&
@@ -66,7 +74,6 @@ export function whyPodPending(
   )
     return describePodProblem(scheduled.reason, "No machine has room for the pod", scheduled.message);
   if (scheduled?.status !== "True") return { message: "The pod is waiting for a machine." };
-  const containers = [...(initContainerStatuses ?? []), ...(containerStatuses ?? [])];
   // Check the `prepare` container first, because its failure makes the other containers fail too.
   for (const { state } of [...containers.filter(({ name }) => name === names.prepare), ...containers]) {
     const { reason = "", message } = state?.waiting ?? state?.terminated ?? {};

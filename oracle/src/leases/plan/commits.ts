@@ -26,7 +26,7 @@ export function commitProblemOf(lease: LeaseLimits, workers: Workers): string | 
     if (held?.problem !== undefined) return where + held.problem;
     for (const [folder, bytes = 0, subject, setting] of [
       ["checkpoint", held?.bytes, "CHECKPOINT_DIR has", "resources.storage"],
-      ["output", held?.output?.bytes, "/output and the working folder have", "output.maxSize"],
+      ["output", held?.output.bytes, "/output and the working folder have", "output.maxSize"],
     ] as const) {
       if (bytes > maxSnapshotBytes(lease, folder))
         return `${where}${subject} ${inMiB(bytes)} MiB to save, more than \`${setting}\` allows`;
@@ -44,7 +44,7 @@ export function heldCommitOf(workers: Workers, confirmed: Workers = []): Workers
   const isAvailable = (worker: WorkerFileState | undefined, rank: number): boolean => {
     if (worker !== undefined) return worker.commit?.hold === hold;
     const lost = confirmed[rank];
-    return lost?.hold === hold && lost?.isEmpty === true && lost.output?.isEmpty === true;
+    return lost?.hold === hold && lost?.isEmpty === true && lost.output.isEmpty === true;
   };
   if (hold === undefined || !workers.every(isAvailable)) return undefined;
   return workers.map((worker) => worker && { ...worker, ...worker.commit, hasEnded: false });

@@ -19,7 +19,7 @@ export interface LogSilence {
 export interface LogTimes {
   /** The time since which the node has streamed all workers' logs without interruption. */
   readonly followedSince: number | undefined;
-  /** When the attempt began. Dekuper 0.1.0 did not record this. */
+  /** When the attempt began. */
   readonly attemptAt: number | undefined;
   readonly writtenAt: number | undefined;
 }

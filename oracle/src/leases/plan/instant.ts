@@ -53,7 +53,7 @@ export function decideSnapshotKind(
   facts: SnapshotTimingContext,
 ): SnapshotKind | undefined {
   const { now, since, steppedAt, graceSeconds, current, apart } = facts;
-  const all = moments.map((moment) => writeActivityOf(moment, moments));
+  const all = moments.map(({ activity }) => activity);
   const has = (phase: string): boolean => all.some((one) => one.phase === phase);
   const isApart =
     apart !== undefined &&
@@ -65,7 +65,7 @@ export function decideSnapshotKind(
     if (all.every(({ phase }) => phase === "finished")) return end;
     if (has("starting")) return "unsaved";
     if (has("saving") || isApart) return "cut";
-    const haveSaversFinished = moments.every(({ isFinished, saves }) => isFinished || hasNoSaves(saves));
+    const haveSaversFinished = moments.every(({ activity, saves }) => activity.phase === "finished" || hasNoSaves(saves));
     if (has("finished") && !has("unsure") && haveSaversFinished) return end;
     if (current === "commit") return "unsaved";
     return has("unsure") ? "forced" : "preferred";
@@ -75,7 +75,7 @@ export function decideSnapshotKind(
   if (moments.some(({ isCommitting }) => isCommitting)) return "commit";
   if (current === "commit") return undefined;
   const isAlone = moments.length === 1 && steppedAt === undefined;
-  const isSettled = ({ phase, quietMs, isLarge }: WriteActivity): boolean => {
+  const isSettled = ({ phase, quietMs, isLarge }: WorkerFileState["activity"]): boolean => {
     if (phase !== "unsure") return phase !== "saving";
     const patience = isLarge && steppedAt !== undefined ? "large" : isAlone ? "alone" : "usual";
     return (steppedAt ?? 0) > now - quietMs / 1000 || quietMs / 1000 >= CHECKPOINT_SETTLE_SECONDS[patience];
@@ -108,22 +108,6 @@ export function trackCheckpointSkew(
   const count = Math.max(...uneven.map((all) => Math.min(...all)));
   const { since = now, changes = 0 } = before ?? {};
   return { since, count, changes: changes + Number(before !== undefined && count > before.count) };
-}
-
-type WriteActivity = NonNullable<WorkerFileState["activity"]>;
-
-/**
- * Returns a worker's write activity, inferring it for agents of Dekuper 0.3.0. Those edit their copy of the files while a
- * checkpoint is being written, so any sign of such edits counts as saving.
- */
-function writeActivityOf(moment: WorkerFileState, all: readonly WorkerFileState[]): WriteActivity {
-  const { activity, isSaving, isRepaired, isFinished, heldBack, numbered } = moment;
-  if (activity !== undefined) return activity;
-  const isAhead = Object.entries(numbered).some(([series, [newest]]) =>
-    all.some((other) => (other.numbered[series]?.[0] ?? newest) !== newest),
-  );
-  const phase = isSaving || isRepaired || heldBack.length > 0 || isAhead ? "saving" : "calm";
-  return { phase: isFinished ? "finished" : phase, quietMs: 0, isLarge: true, events: 0 };
 }
 
 const hasNoSaves = (saves: WorkerFileState["saves"]): boolean => Object.keys(saves).length === 0;

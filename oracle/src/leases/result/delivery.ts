@@ -73,7 +73,7 @@ export async function storeResultBundle(
   return { digest: name, size: size + bytes.length };
 }
 
-/** Reads only the trees' roots. Returns undefined if one has no manifest, as from an older pod agent, or is unreadable. */
+/** Reads only the trees' roots. Returns undefined if one has no manifest or is unreadable. */
 async function sealForReceipt(
   key: TaskKey,
   workers: Bundle["workers"],

@@ -15,6 +15,7 @@ import { findProxy } from "../../cluster/private-hosts.ts";
 import { networkOf } from "../../config/load.ts";
 import { nodeAddressOf } from "../../config/node-access.ts";
 import type { OracleConfig } from "../../config/schema.ts";
+import { requireDrained } from "../../leases/upgrade.ts";
 import { buildEncodedOffer } from "../../offers/offer.ts";
 import { requireFormerOwner } from "../../offers/presence.ts";
 import { readCertificate } from "../../peers/reach/tls-certificate.ts";
@@ -25,8 +26,8 @@ import { requireDeployment } from "../../storage/state-folder/state-folder.ts";
 import { isPortFree, tcpListenAddressesOf } from "./node-checks.ts";
 
 /**
- * Throws if these settings would make a daemon fail or stall at start-up. It changes nothing, so it can run alongside a
- * daemon that still has the old settings. The cluster is queried only if the node already has a key.
+ * Throws if a daemon of this release would fail or stall at start-up with these settings. It changes nothing, so it can run
+ * alongside the daemon that it would replace. The cluster is queried only if the node already has a key.
  */
 export async function checkSettings(config: OracleConfig, signal: AbortSignal): Promise<void> {
   const { deployment, rpcUrls, lab, local } = networkOf(config);
@@ -39,6 +40,7 @@ export async function checkSettings(config: OracleConfig, signal: AbortSignal): 
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, lab, clock: systemClock });
   await checkNetwork(reader, deployment);
   if (!existsSync(config.keystore)) return;
+  await requireDrained(config);
   const node = nodeAddressOf(config);
   const revision = await reader.read((client) => readRevision(client, deployment));
   const registry = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;

@@ -29,7 +29,7 @@ export class LabShares {
       this.answers.set(node, { ...answer, at: clock.now() });
     };
     const connected = peer.connectedNodes().filter((node) => nodes.includes(node));
-    // A node of an earlier release never answers, and its GPUs go uncounted.
+    // The GPUs of a node that does not answer go uncounted.
     this.asking ??= Promise.allSettled(connected.map(askOne)).then(() => {
       this.askedAt = clock.now();
       this.asking = undefined;

@@ -104,7 +104,7 @@ export interface StoredSnapshot {
   readonly isGiven?: boolean;
   /** When the script wrote its newest save, if that is known. Snapshots that agree on it differ only in files such as logs. */
   readonly savedAtMs?: number | undefined;
-  /** The agents' name for the frozen files, which all passes of one copy share. Agents up to Dekuper 0.4.0 have none. */
+  /** The agents' name for the frozen files, which all passes of one copy share. */
   readonly hold?: string | undefined;
   /** When the snapshot was taken, in Unix seconds. */
   readonly takenAt: number;
@@ -188,6 +188,8 @@ export interface LeaseRecord {
   readonly consumer: Address;
   readonly order: Order;
   readonly envelope: Envelope;
+  /** The protocol number of the lease's agents and client. Releases before protocol 3 stored none. */
+  readonly protocol?: number | undefined;
   /** The machine pools (instance types) that the price covers. Leases from Dekuper 0.1.0 have none and may use any pool. */
   readonly pools?: readonly string[] | undefined;
   /** True if the consumer has accepted that the owner's pods may preempt this lease. */
@@ -288,6 +290,7 @@ export type StoredLeaseState = Omit<
   | "consumer"
   | "order"
   | "envelope"
+  | "protocol"
   | "createdAt"
   | "isClosed"
   | "closedAt"

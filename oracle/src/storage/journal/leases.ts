@@ -7,6 +7,7 @@ import {
   LEAD_SEAT,
   type LeaseRef,
   type Member,
+  PROTOCOL,
   type Refusal,
   type Usage,
 } from "@dekuper/protocol";
@@ -79,7 +80,7 @@ export class LeaseJournal {
       taskId,
       index,
       getAddress(consumer),
-      toJson({ order, envelope }),
+      toJson({ order, envelope, protocol: PROTOCOL }),
       toJson({
         steps: [],
         attempt: 1,
@@ -303,7 +304,7 @@ export class LeaseJournal {
     this.db.run(
       "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
       ...[
-        toJson({ order, envelope: next.envelope }),
+        toJson({ order, envelope: next.envelope, protocol: PROTOCOL }),
         toJson(facts),
         encryptText(this.secret, toJson(next.key)),
         taskId,

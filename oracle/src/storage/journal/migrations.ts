@@ -53,7 +53,7 @@ function schemaTooNewError(path: string, version: number, expected: number): Dek
     `A newer daemon wrote ${path}: it has version ${version}, and this daemon reads up to ${expected}.`,
     {
       details: { stateDir: dirname(path), path, version, expected, upgrade: "this" },
-      hint: 'Upgrade this daemon. Nothing was changed. To go back to this release, restore the backup: see "Upgrading a node" in docs/reference/upgrading.md.',
+      hint: 'Upgrade this daemon. Nothing was changed. To go back to this release, restore the backup: see "Upgrade" in docs/providers/operate.md.',
     },
   );
 }

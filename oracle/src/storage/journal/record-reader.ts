@@ -30,7 +30,7 @@ export class RecordReader {
 
   private decode(row: Row): LeaseRecord {
     const { steps, ...facts } = fromJson<StoredLeaseState>(row.facts as string);
-    const terms = fromJson<Pick<LeaseRecord, "order" | "envelope">>(row.terms as string);
+    const terms = fromJson<Pick<LeaseRecord, "order" | "envelope" | "protocol">>(row.terms as string);
     return {
       taskId: row.task_id as Hex,
       index: row.lease_index as number,

@@ -30,7 +30,7 @@ export interface StoredTicket {
   readonly lease?: string | undefined;
 }
 
-/** Stores the queue, oldest ticket first, in a row that earlier releases ignore. */
+/** Stores the queue, oldest ticket first. */
 export class TicketJournal {
   private readonly db: Database;
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { KEPT_SECONDS } from "@dekuper/protocol";
+import { KEPT_SECONDS, type LeaseRef, PROTOCOL } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { journal } from "../journal/schema.ts";
 import { volumeTables } from "../volumes/volume-store.ts";
@@ -23,6 +23,7 @@ export interface Holdings {
 
 const COLUMNS = "task_id AS taskId, consumer";
 const hasStep = (step: string): string => `'${step}' IN (SELECT value FROM json_each(facts, '$.steps'))`;
+const HAS_MACHINES = `over_at IS NULL AND ${hasStep("hired")} AND NOT ${hasStep("torn_down")}`;
 
 /** Reads them whether the daemon runs or not. It migrates nothing, because the daemon may be older. `now` is in milliseconds. */
 export function readHoldings(stateDir: string, now = Date.now()): Holdings {
@@ -33,7 +34,7 @@ export function readHoldings(stateDir: string, now = Date.now()): Holdings {
       values,
     );
   return {
-    runs: leases(`over_at IS NULL AND ${hasStep("hired")} AND NOT ${hasStep("torn_down")}`),
+    runs: leases(HAS_MACHINES),
     results: leases(
       "(over_at IS NULL OR over_at >= ?) AND facts ->> 'result' IS NOT NULL AND facts ->> 'fetchedAt' IS NULL",
       now - KEPT_SECONDS * 1000,
@@ -44,6 +45,17 @@ export function readHoldings(stateDir: string, now = Date.now()): Holdings {
       [],
     ),
   };
+}
+
+/** Like `readHoldings`, for the runs of another protocol number that have not ended, or that keep their machines. */
+export function readRunsOfOtherProtocols(stateDir: string): (HeldRun & LeaseRef)[] {
+  return query(
+    join(stateDir, journal.file),
+    `SELECT ${COLUMNS}, lease_index AS "index" FROM leases WHERE ${HAS_MACHINES} AND terms ->> 'protocol' IS NOT ?
+     AND (facts ->> 'keepsUntil' IS NOT NULL OR coalesce(facts ->> 'result', facts ->> 'left') IS NULL)
+     ORDER BY created_at`,
+    [PROTOCOL],
+  );
 }
 
 function query<Found>(path: string, sql: string, values: readonly number[]): Found[] {

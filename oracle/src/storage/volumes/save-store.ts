@@ -68,7 +68,7 @@ export class VolumeHistoryStore {
     });
   }
 
-  /** Records a run's new save, and makes it the volume's latest, which is the only save that clients up to Dekuper 0.2.0 see. */
+  /** Records a run's new save, and makes it the volume's latest. */
   save(
     { consumer, id }: VolumeRef,
     { line, number, taskId, root, bytes, savedAt }: VolumeHistoryEntry,

@@ -126,22 +126,15 @@ export function facts(change: Partial<LeaseFacts> = {}): LeaseFacts {
 
 /** A worker's checkpoint folder after its first save. */
 export const aMoment = (change: Partial<WorkerFileState> = {}): WorkerFileState => ({
-  ...{
-    isSaving: false,
-    hasEnded: false,
-    isFinished: false,
-    isEmpty: false,
-    isRepaired: false,
-    hasNews: true,
-  },
-  ...{ saves: { "shard-N": 1 }, numbered: {}, heldBack: [], state: "" },
+  ...{ state: "", isEmpty: false, output: { state: "", isEmpty: false }, scratchBytes: 0, pausedMs: 0 },
+  ...{ hasEnded: false, isCommitting: false, saves: { "shard-N": 1 } },
+  ...inPhase("calm"),
   ...change,
 });
 
 export const inPhase = (
   phase: string,
   more: Partial<WorkerFileState["activity"]> = {},
-): Partial<WorkerFileState> => ({
-  isFinished: phase === "finished",
+): Pick<WorkerFileState, "activity"> => ({
   activity: { phase, quietMs: 0, isLarge: false, events: 0, ...more },
 });

@@ -49,13 +49,6 @@ describe("while the commands run, a snapshot", () => {
       assert.equal(judge(moments, { apart }), count < CHECKPOINT_SKEW_LIMITS.saves ? undefined : "preferred");
     }
   });
-
-  it("takes no copy that an agent of release 0.3.0 has edited", () => {
-    const at = (folder: string) => ({ numbered: { "step-": [folder] } });
-    for (const edited of [{ isRepaired: true }, { heldBack: [{ path: "step-2" }] }, at("step-2")])
-      assert.equal(judge([at("step-1"), edited]), undefined);
-    assert.equal(judge([at("step-1"), at("step-1")]), "preferred");
-  });
 });
 
 describe("the files at the end", () => {

@@ -38,7 +38,7 @@ describe("a delivery", () => {
     assert.equal(size, 100 + [...stored.values()].reduce((sum, { length }) => sum + length, 0));
   });
 
-  it("commits to its workers' manifests, unless an older agent has made none", async () => {
+  it("commits to its workers' manifests, unless a tree has none", async () => {
     const share = { site: 1, providers: 2 };
     const deliver = async (manifest?: object) => {
       const root = await key.seal(

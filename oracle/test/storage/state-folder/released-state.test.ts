@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { type Digest, digestOf } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { inputPinPrefix, readablePinPrefix } from "../../../src/storage/chunks/pins.ts";
-import { migrateChunkRowsToPins } from "../../../src/storage/chunks/released-parts.ts";
+import { migrateChunkRowsToPins } from "../../../src/storage/older-formats/chunk-rows.ts";
 import { FileCache } from "../../../src/storage/downloads/file-cache.ts";
 import { BACKUP_RETENTION_MS } from "../../../src/storage/journal/backups.ts";
 import { Database } from "../../../src/storage/journal/database.ts";

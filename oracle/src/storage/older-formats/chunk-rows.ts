@@ -5,14 +5,14 @@ import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { Row } from "../journal/tables.ts";
-import type { BlobStore } from "./blob-store.ts";
+import type { BlobStore } from "../chunks/blob-store.ts";
 import {
   downloadPinOf,
   resultPinPrefix,
   savedPinPrefixOfKind,
   uploadPinOf,
   volumePinPrefix,
-} from "./pins.ts";
+} from "../chunks/pins.ts";
 
 interface ChunkMigrationDeps {
   readonly blobs: BlobStore;
