@@ -1,18 +1,21 @@
-/** A founder who is also the workstation upgrades from release 0.5.0, opens the lab's servers to tasks, and moves under a run. */
+/** A founder who is also the workstation drains and upgrades a lab of the newest release, opens the lab's servers to tasks, and moves under a run. */
 import assert from "node:assert/strict";
 import { hash, X509Certificate } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
-import { clusterLayout, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import type { Network } from "@dekuper/protocol";
+import { clusterLayout, defaultCacheDir, prepareCluster, stopCluster } from "@dekuper/kubernetes";
+import type { Network, NodeOffer } from "@dekuper/protocol";
 import { lockHolder } from "@dekuper/protocol/host";
 import { shellQuote } from "../../cli/src/base/invocation.ts";
 import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { newCertificate } from "../../lab/src/founder/certificate.ts";
 import { publishNetwork, withImages } from "../../lab/src/founder/publish.ts";
 import { contentPath } from "../../lab/src/images/image-folder.ts";
+import { registryOf } from "../../lab/src/workstation/cluster.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
+import { readHoldings } from "../../oracle/src/index.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
 import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
@@ -22,18 +25,20 @@ import { enterNewNetwork } from "../kit/own-network.ts";
 import { HOLD, RELEASE, smallTask, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { buildPodPrograms, installRelease } from "../releases/install.ts";
-import { firstLabRelease } from "../releases/releases.ts";
-import { Lan, ROUTER } from "./lan.ts";
+import { newestRelease } from "../releases/releases.ts";
+import { calling } from "./calling.ts";
+import { Lan, type Machine, ROUTER } from "./lan.ts";
 
-const install = () => installRelease(firstLabRelease, { isLab: true });
+const install = () => installRelease(newestRelease, { isLab: true });
 const prepare = () => prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] });
 
 await enterNewNetwork(async () => {
   await Promise.all([bundleCommand(undefined), install().then(buildPodPrograms), prepare(), ensureGeth()]);
 });
 
-it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t) => {
+it(`a lab of release ${newestRelease.version} with two workstations`, { timeout: 1_800_000 }, async (t) => {
   const released = `DEKUPER_REAL_GPUS=none node ${join(await install(), "cli/bin/dekuper.mjs")} --json --yes`;
+  const current = "DEKUPER_REAL_GPUS=none dekuper --json --yes";
   await using lan = new Lan();
   const [founder, server, member] = [
     await lan.machine("gpu1"),
@@ -78,8 +83,103 @@ it("a lab of release 0.5.0 with a workstation", { timeout: 1_800_000 }, async (t
   await founder.run(`${released} node join ${await invitationOf(`${create} --host gpu1.example.org`)}`);
   await member.run(`${released} market join ${await invitationOf("market invite --name ada --credits 50")}`);
   const former = published().images.busybox ?? assert.fail();
-  await founder.json(`${create} --host gpu1.example.org`);
-  await founder.run("DEKUPER_REAL_GPUS=none dekuper node join --yes");
+
+  // The second workstation has a Kubernetes of its own, and stays drained so that all runs go to the first.
+  const own = clusterLayout(join(server.home, "own"));
+  t.after(() => stopCluster(own.stateDir, { remove: true }));
+  const cluster = { name: "own", stateDir: own.stateDir, cacheDir: defaultCacheDir(), images: [] };
+  await server.run(
+    calling("src/index.ts", "startCluster", { ...cluster, registry: registryOf(published()) }),
+  );
+  await server.run(
+    `${released} node join ${await invitationOf("market invite --node")} --kubeconfig ${own.kubeconfig}`,
+  );
+  await server.run(`${released} node drain`);
+
+  const answerOf = <Answer>(machine: Machine, line: string): Promise<Answer> => machine.start(line).json();
+  const { offer } = await answerOf<{ offer: NodeOffer }>(founder, `${released} node status`);
+  const resources = { memory: `${Math.floor(0.6 * (offer.machines[0]?.memoryMiB ?? 0))}Mi` };
+  const saving = `cd "$CHECKPOINT_DIR"; cat note && exit; trap 'echo saved at $((6 * 7)) > note; exit 1' TERM; echo begun; sleep 3000 & wait`;
+  const saver = member.start(
+    `exec env ${released.replace(" --json", "")} ${task("saver", saving, { resources })}`,
+  );
+  await saver.until(/^begun$/m);
+  await saver[Symbol.asyncDispose]();
+  const waiting = task("waiting", "echo $((6 * 7)) waited", { resources });
+  const { queue } = await answerOf<{ queue: object }>(member, `${released} ${waiting} --wait --detach`);
+  assert.partialDeepStrictEqual(queue, { position: 1 });
+  const ticketsNow = (): { id: string; since: number }[] => {
+    using db = new DatabaseSync(join(files.state, "oracle.sqlite"), { readOnly: true });
+    return JSON.parse(`${db.prepare("SELECT value FROM meta WHERE key = 'tickets'").get()?.value}`);
+  };
+  const tickets = ticketsNow()
+    .slice(-1)
+    .map(({ id, since }) => ({ id, since }));
+
+  await step("refuses to upgrade a workstation that has a run", async () => {
+    const [run = assert.fail()] = readHoldings(files.state).runs;
+    assert.match(
+      await founder.run(`${current} node join`, 1),
+      new RegExp(`${run.taskId.slice(0, 10)}.*node drain`),
+    );
+  });
+
+  await founder.run(`${released} node drain --by now --controllers`);
+  await until("the end of the drain", () => readHoldings(files.state).runs.length === 0);
+  const membersOf = async (command: string): Promise<object[]> => {
+    type Roster = Record<"members" | "nodes", { name: string; address: string; status: string }[]>;
+    const { members, nodes } = await answerOf<Roster>(founder, `${command} market members`);
+    return [...members, ...nodes].map(({ name, address, status }) => ({ name, address, status }));
+  };
+  const members = await membersOf(released);
+  const { free } = await answerOf<{ free: string }>(member, `${released} account show`);
+  const before = published();
+
+  await step(
+    "sells nothing on its owner's cluster until the founder has published the new agent",
+    async () => {
+      assert.match(await server.run(`${current} node join`, 1), /agent image does not speak.*the founder/);
+      await founder.json(`${create} --host gpu1.example.org`);
+      assert.notEqual(published().images.agent, before.images.agent);
+      await until(
+        "a passed self-test",
+        async () => {
+          const { daemon } = await server.json("node status");
+          return daemon?.problems.map(({ reason }: { reason: string }) => reason).join() === "draining";
+        },
+        { intervalMs: 5_000 },
+      );
+      await server.run("dekuper node leave --yes");
+      await stopCluster(own.stateDir, { remove: true });
+    },
+  );
+
+  await founder.run(`${current} node join`);
+
+  await step("keeps its chain, members, balances and queue", async () => {
+    assert.deepEqual(published().deployment, before.deployment);
+    assert.partialDeepStrictEqual(members, [{ name: "ada", status: "active" }]);
+    assert.deepEqual(await membersOf(current), members);
+    assert.equal((await member.json("account show")).free, free);
+    assert.partialDeepStrictEqual(ticketsNow(), tickets);
+  });
+
+  await founder.run("dekuper node resume");
+
+  await step("tells a member's old command to upgrade", async () => {
+    const outdated = await member.run(`${released} ${task("outdated", "true")}`, 1);
+    assert.match(outdated, /upgrade Dekuper here|Install the newest release/);
+  });
+
+  await step(
+    "starts the waiting run and resumes the drained one, once their member has upgraded",
+    async () => {
+      assert.match(await member.run("timeout 120 dekuper attach waiting"), /42 waited/);
+      assert.deepEqual(ticketsNow(), []);
+      assert.match(await member.run("dekuper run saver.yaml --resume --wait --yes"), /saved at 42/);
+    },
+  );
+
   const service = lockHolder(serviceLockOf(files))?.pid ?? assert.fail();
   const ctr = ctrOf((await prepare()).binDir, clusterLayout(files.cluster).containerdSocket);
 

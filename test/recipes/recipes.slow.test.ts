@@ -8,16 +8,13 @@ import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
 import { whyMissing } from "../releases/history.ts";
+import { openReleasedMarket } from "../releases/released-market.ts";
 import { releases } from "../releases/releases.ts";
 import { checkout, versionOf } from "../releases/version.ts";
 import { recipePython } from "./python.ts";
 
-const market = await TestMarket.open({
-  mode: "light",
-  providers: 2,
-  images: ["torch"],
-  hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
-});
+const hosts = await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]);
+const market = await TestMarket.open({ mode: "light", providers: 2, images: ["torch"], hosts });
 after(() => market[Symbol.asyncDispose]());
 const { user: outsider } = market;
 
@@ -158,12 +155,16 @@ describe("dekuper tune", { concurrency: 2 }, () => {
   });
 
   it("a run of 0.5.0 resumes, and a task folder of 0.5.0 runs", { skip }, async () => {
-    const user = await newUser();
+    const released = await versionOf(release);
+    const upgrading = await openReleasedMarket(released, { providers: 1, images: ["torch"], hosts });
+    await using network = upgrading.network;
+    const user = (await network.consumer()).user.with({ project: outsider.project });
     user.write({ "old.csv": user.read("tickets.csv") });
     const tune = words("tune old.csv --text subject --label team --skip-bad-rows --cpu 1 --max-length 16");
-    user.command = (await versionOf(release)).command;
+    user.command = released.command;
     await user.run(...tune, ...words("--epochs 1 --to old"));
     await user.run(...tune, ...words("--epochs 1 --eject old-task"));
+    await upgrading.upgrade();
     user.command = checkout.command;
     const output = await user.run(...words("tune old.csv --resume --epochs 2 --to continued"));
     assert.match(

@@ -1,4 +1,4 @@
-/** Allowances and managed runs of release 0.3.0, in a market that has the registry. */
+/** Allowances and managed runs of release 0.3.0, in a market that has the registry. The checkout reaches their money on the chain alone. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { TestMarket } from "../kit/market.ts";
@@ -35,12 +35,7 @@ describe("allowances of release 0.3.0 and the checkout", { skip: await whyMissin
       { name: "ci", running: 1 },
       { running: 1 },
     ]);
-    const listed = await user.otherMachine().json<Shown[]>("list");
-    assert.deepEqual(listed.map(({ name, phase }) => `${name} ${phase}`).sort(), [
-      "check running",
-      "nightly running",
-    ]);
-    await user.json("stop", "nightly");
+    await user.json("stop", "nightly", "--now");
     assert.partialDeepStrictEqual(await user.json("allowance", "close", "ci"), { stopped: 1 });
     const isRefunded = async (): Promise<boolean> => {
       const cost = (await user.json<Shown[]>("list")).reduce((sum, run) => sum + BigInt(run.cost), 0n);

@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { startLightCluster, stopLightCluster } from "../../devnet/light/src/cluster.ts";
 import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { killDaemon } from "../kit/faults.ts";
 import { type MarketOptions, TestMarket } from "../kit/market.ts";
@@ -12,7 +13,11 @@ import { checkout, type Version } from "./version.ts";
 
 export interface ReleasedMarket {
   readonly network: TestMarket;
-  /** Upgrades the providers as their owners would: stops each daemon, replaces the programs, and starts the checkout's. */
+  /** Gives new pods this version's agent. */
+  useAgent(version: Version): Promise<void>;
+  /** Starts a provider's daemon, with this version's chunk store and mesh relay. */
+  start(provider: LocalProvider, version: Version): Promise<void>;
+  /** Upgrades all providers to the checkout, once their runs have ended. */
   upgrade(): Promise<void>;
 }
 
@@ -26,10 +31,6 @@ export async function openReleasedMarket(
   const programs = scratchFolder();
   // The daemon's chunk store and mesh relay. The gateway stays the checkout's, because older ones know no light cluster.
   const daemonPrograms = scratchFolder();
-  const use = (folder: string): void => {
-    link(join(folder, "agent"), programs);
-    link(join(folder, "internet"), daemonPrograms);
-  };
   const network = await TestMarket.open({
     ...options,
     mode: "light",
@@ -37,7 +38,8 @@ export async function openReleasedMarket(
       const { clusterDir = "" } = cluster;
       const settings: ClusterSettings = JSON.parse(readFileSync(join(clusterDir, "light.json"), "utf8"));
       for (const name of readdirSync(settings.programs)) link(join(settings.programs, name), programs);
-      use(released);
+      link(join(released, "agent"), programs);
+      link(join(released, "internet"), daemonPrograms);
       const images = settings.images.map((image) =>
         image.name === "dekuper" ? { ...image, folder: imageFolderOf(release) } : image,
       );
@@ -46,14 +48,22 @@ export async function openReleasedMarket(
       return { ...cluster, command: release.command, linksProgram: join(daemonPrograms, "internet") };
     },
   });
-  const upgrade = async (): Promise<void> => {
-    const { providers } = network.record;
-    const current = await buildPrograms(checkout.folder);
-    await Promise.all(providers.map((provider) => killDaemon(network, provider, "SIGTERM")));
-    use(current);
-    await Promise.all(providers.map((provider) => startDaemon(network.state, provider)));
+  const market: ReleasedMarket = {
+    network,
+    useAgent: async ({ folder }) => link(join(await buildPrograms(folder), "agent"), programs),
+    start: async (provider, { folder, command }) => {
+      link(join(await buildPrograms(folder), "internet"), daemonPrograms);
+      await startDaemon(network.state, provider, { command });
+    },
+    upgrade: async () => {
+      await market.useAgent(checkout);
+      for (const provider of network.record.providers) {
+        await killDaemon(network, provider, "SIGTERM");
+        await market.start(provider, checkout);
+      }
+    },
   };
-  return { network, upgrade };
+  return market;
 }
 
 /** Puts a symlink to a program into a folder, in place of any other. */

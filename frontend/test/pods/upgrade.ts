@@ -7,7 +7,9 @@ import { staticSite } from "../../../devnet/market/src/static-site.ts";
 import { dappFolder } from "../../../packages/provision/src/app.ts";
 import { root } from "../../../test/lib/run-suite.ts";
 import { whyMissing } from "../../../test/releases/history.ts";
+import { openReleasedMarket } from "../../../test/releases/released-market.ts";
 import { firstRelease } from "../../../test/releases/releases.ts";
+import { versionOf } from "../../../test/releases/version.ts";
 import { chooseStart } from "../form-page.ts";
 import { button, download, endOfRun, field, openPage, openTab, orderRun, runDraft } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
@@ -26,8 +28,11 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
 
   describe("a browser profile of release 0.1.0", { skip }, () => {
     it("keeps key, theme, drafts, runs and results", async (t) => {
+      const upgrading = await openReleasedMarket(await versionOf(firstRelease), { providers: 1 });
+      await using market = upgrading.network;
       await using user = await visitor();
-      await using old = await serveReleasedApp({ ...network, burnerKey: user.secret });
+      const { privateKey: burnerKey } = await market.account();
+      await using old = await serveReleasedApp({ ...market.record.network, burnerKey });
       const { page } = user;
       const { url } = old;
       await page.goto(`${url}/submit`);
@@ -47,6 +52,7 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
       await field(page, "Program (train.py)").fill("print('unfinished')");
       await page.goto("about:blank");
       await old[Symbol.asyncDispose]();
+      await upgrading.upgrade();
       const site = createServer(staticSite(dappFolder, old.networkFile)).listen(old.port, "127.0.0.1");
       t.after(() => site.close().closeAllConnections());
       await once(site, "listening");

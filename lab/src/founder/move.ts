@@ -46,8 +46,7 @@ export function describeChange(before: Lab, after: Lab, revoked: number): string
   return [
     hasMoved &&
       `Members and workstations follow to ${after.url} when they next reach ${before.url}, so let ${hostOf(before.url)} lead here for as long as you can. Whoever misses that runs \`dekuper market join ${after.url}\`, or on a workstation \`sudo dekuper node join ${after.url}\`.`,
-    isReplaced &&
-      "The old certificate is gone. Members and workstations take the new one by themselves.",
+    isReplaced && "The old certificate is gone. Members and workstations take the new one by themselves.",
     revoked > 0 && `Revoked ${plural(revoked, "open invitation")} with the old certificate.`,
     (hasMoved || isReplaced) && "Make a new backup, because a restore on another machine would undo this.",
   ].filter((text) => typeof text === "string");

@@ -130,7 +130,10 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   using inhibitor = new SleepInhibitor(serving.onProgress);
   try {
     const signal = AbortSignal.any([serving.signal, over.signal]);
-    return await Promise.race([ended, untilRestart(workstation, serving.programs, hasRuns, inhibitor, signal)]);
+    return await Promise.race([
+      ended,
+      untilRestart(workstation, serving.programs, hasRuns, inhibitor, signal),
+    ]);
   } finally {
     if (serving.signal.aborted && runs !== undefined) await serving.shutdown.saveRuns(runs);
     over.abort();

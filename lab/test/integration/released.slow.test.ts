@@ -1,4 +1,4 @@
-/** A lab that release 0.5.0 has founded, with a member who joined then, through an upgrade, two moves and a new certificate. */
+/** A lab that the newest release has founded, with a member who joined then, through an upgrade, two moves and a new certificate. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,12 +9,12 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { jsonHere, runHere } from "../../../test/kit/in-process.ts";
 import { User } from "../../../test/kit/user.ts";
 import { installRelease } from "../../../test/releases/install.ts";
-import { firstLabRelease } from "../../../test/releases/releases.ts";
+import { newestRelease } from "../../../test/releases/releases.ts";
 import { gethProcess } from "../../src/chain/geth.ts";
 import { serviceOf } from "../../src/founder/lab-service.ts";
 
-it("a lab of release 0.5.0", async (t) => {
-  const released = join(await installRelease(firstLabRelease, { isLab: true }), "cli/bin/dekuper.mjs");
+it(`a lab of release ${newestRelease.version}`, async (t) => {
+  const released = join(await installRelease(newestRelease, { isLab: true }), "cli/bin/dekuper.mjs");
   const founder = new User({ env: { DEKUPER_UNIT_DIR: scratchFolder() } });
   const folder = join(founder.stateDir, "labs", "lab");
   t.after(async () => {
@@ -40,7 +40,7 @@ it("a lab of release 0.5.0", async (t) => {
   await founder.json(...creating("127.0.0.1", firstPort, "agent"));
   const { invitation } = await founder.json("market", "invite", "--name", "ada", "--credits", "7");
   await ada.json("market", "join", `${invitation}`, "--name", "ours");
-  await founder.json("market", "backup", "old.tar");
+  await founder.json("market", "backup", "old.tar", "--no-encrypt");
   const before = published();
   /** Ada's key and files as they were after her join, on another machine. */
   const joined = readFileSync(fileOf(ada));
@@ -102,7 +102,7 @@ it("a lab of release 0.5.0", async (t) => {
   });
 
   await t.test(
-    "is restored from an encrypted backup, and from one of 0.5.0, at its present address",
+    "is restored from an encrypted backup, and from one of that release, at its present address",
     async () => {
       const { lab } = published();
       founder.write({ password: "correct horse battery\n" });

@@ -319,12 +319,7 @@ export interface ClusterDriver {
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
   /** @internal Describes or freezes a worker's files. */
-  freeze(
-    key: LeaseRef,
-    rank: number,
-    signal: AbortSignal,
-    request: FreezeRequest,
-  ): Promise<WorkerFileState>;
+  freeze(key: LeaseRef, rank: number, signal: AbortSignal, request: FreezeRequest): Promise<WorkerFileState>;
   /** @internal Undoes `freeze`. */
   thaw(key: LeaseRef, rank: number, request: ThawRequest, signal: AbortSignal): Promise<void>;
   /**

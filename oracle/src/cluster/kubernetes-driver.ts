@@ -261,12 +261,7 @@ class KubernetesDriver implements ClusterDriver {
     return takeSnapshot(await this.worker(key, rank, signal), requested, parts, signal);
   }
 
-  freeze(
-    key: LeaseRef,
-    rank: number,
-    signal: AbortSignal,
-    request: FreezeRequest,
-  ): Promise<WorkerFileState> {
+  freeze(key: LeaseRef, rank: number, signal: AbortSignal, request: FreezeRequest): Promise<WorkerFileState> {
     return withDriverErrors("hold the files", async () =>
       freeze(await this.worker(key, rank, signal), signal, request),
     );

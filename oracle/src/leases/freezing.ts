@@ -151,8 +151,7 @@ export class FileFreezer {
     await Promise.allSettled(
       places.map(
         (rank, at) =>
-          rank !== undefined &&
-          this.deps.driver.thaw(lease, rank, { hold, isTorn: at === speaker }, signal),
+          rank !== undefined && this.deps.driver.thaw(lease, rank, { hold, isTorn: at === speaker }, signal),
       ),
     );
   }

@@ -56,7 +56,8 @@ export class FakeAgent {
   /** Tells a new state to everyone who follows the events. */
   say(change: Partial<AgentState>): void {
     this.state = { ...this.state, ...change };
-    for (const stream of this.followers) stream.write(`${JSON.stringify({ ...this.state, protocol: PROTOCOL })}\n`);
+    for (const stream of this.followers)
+      stream.write(`${JSON.stringify({ ...this.state, protocol: PROTOCOL })}\n`);
   }
 
   /** Breaks all connections. */

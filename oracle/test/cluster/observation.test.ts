@@ -268,7 +268,10 @@ describe("agents of other releases", () => {
   });
 
   it("get their number from a Go constant that equals the daemon's", () => {
-    const source = readFileSync(new URL("../../../agent/internal/protocol/number.go", import.meta.url), "utf8");
+    const source = readFileSync(
+      new URL("../../../agent/internal/protocol/number.go", import.meta.url),
+      "utf8",
+    );
     assert.equal(Number(/^const Number = (\d+)$/m.exec(source)?.[1]), PROTOCOL);
   });
 

@@ -128,7 +128,7 @@ describe("a commit", () => {
 
   it("needs every worker that has files in it", () => {
     const empty = { state: "a", isEmpty: true };
-    const commit = { ...empty, output: empty, hold: "1" };
+    const commit = { ...empty, output: empty, hold: "1", scratchBytes: 0, pausedMs: 0 };
     const holding = aMoment({ commit });
     assert.ok(heldCommitOf([holding, holding]));
     assert.equal(heldCommitOf([holding, aMoment({ commit: { ...commit, hold: "2" } })]), undefined);

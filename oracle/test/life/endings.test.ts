@@ -50,12 +50,13 @@ describe("a run ends", { concurrency: 3 }, () => {
     const { node, cluster, consumer, taskId, status } = await startRun(t, change);
     for (let attempt = 1; attempt <= MAX_FAILED_RESTARTS + 1; attempt++) {
       await until("the attempt runs", async () => (await status()).attempt === attempt);
+      cluster.loseWorker(1);
       cluster.replace(1);
     }
     await until("the node leaves", () => consumer.isOver(node, taskId));
-    const { left, output, checkpoint } = await status();
+    const { left, newer } = await status();
     assert.equal(left?.reason, "pod-lost");
-    for (const copy of [output, checkpoint])
+    for (const copy of [newer?.output, newer?.checkpoint])
       assert.ok((await consumer.links.get(node, copy?.digest ?? zeroHash)).length > 0);
   });
 

@@ -222,7 +222,10 @@ export class MemoryCluster implements ClusterDriver {
 
   async freeze(key: LeaseRef, rank: number): Promise<WorkerFileState> {
     const { state, exitCode } = this.leases.get(leaseName(key))?.workers[rank] ?? {};
-    const held = (texts: Texts) => ({ state: JSON.stringify(texts), isEmpty: Object.keys(texts).length === 0 });
+    const held = (texts: Texts) => ({
+      state: JSON.stringify(texts),
+      isEmpty: Object.keys(texts).length === 0,
+    });
     return aMoment({
       ...held(this.checkpoint),
       output: held(this.output),

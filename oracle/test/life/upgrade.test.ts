@@ -18,9 +18,16 @@ function killAsOtherProtocol(daemon: RunningOracle): void {
   db.exec("UPDATE leases SET terms = json_remove(terms, '$.protocol')");
 }
 
+async function passTime(seconds: number): Promise<void> {
+  await chain.control.increaseTime({ seconds });
+  await chain.control.mine({ blocks: 1 });
+}
+
 describe("a daemon with a new protocol number", () => {
   it("refuses a paid run, and keeps its last snapshot once the consumer has stopped it on the chain", async (t) => {
-    const { daemon, cluster, consumer, taskId, status, saved } = await startRun(t, { checkpoint: { step: "7" } });
+    const { daemon, cluster, consumer, taskId, status, saved } = await startRun(t, {
+      checkpoint: { step: "7" },
+    });
     await saved();
     const { checkpoint } = await status();
     killAsOtherProtocol(daemon);
@@ -32,7 +39,8 @@ describe("a daemon with a new protocol number", () => {
     });
     assert.deepEqual([readFileSync(journalOf(daemon)), cluster.running], [before, 1]);
 
-    await consumer.market.stop(taskId);
+    await consumer.market.stopLeases(taskId);
+    await passTime(60); // a lease lasts at least a minute
     const withoutChain = { ...daemon.config, stateDir: daemon.stateDir() };
     await assert.rejects(requireDrained(withoutChain), { hint: /The chain does not answer/ });
     await daemon.revive();
@@ -64,8 +72,7 @@ describe("a daemon with a new protocol number", () => {
     const { statement } = await result();
     killAsOtherProtocol(daemon);
     await assert.rejects(daemon.revive(), { code: "WRONG_STATE" });
-    await chain.control.increaseTime({ seconds: 86_400 });
-    await chain.control.mine({ blocks: 1 });
+    await passTime(86_400);
     await daemon.revive();
     await until("the pods are gone", () => cluster.size === 0);
     assert.deepEqual((await result()).statement, statement);

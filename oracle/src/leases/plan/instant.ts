@@ -65,7 +65,9 @@ export function decideSnapshotKind(
     if (all.every(({ phase }) => phase === "finished")) return end;
     if (has("starting")) return "unsaved";
     if (has("saving") || isApart) return "cut";
-    const haveSaversFinished = moments.every(({ activity, saves }) => activity.phase === "finished" || hasNoSaves(saves));
+    const haveSaversFinished = moments.every(
+      ({ activity, saves }) => activity.phase === "finished" || hasNoSaves(saves),
+    );
     if (has("finished") && !has("unsure") && haveSaversFinished) return end;
     if (current === "commit") return "unsaved";
     return has("unsure") ? "forced" : "preferred";

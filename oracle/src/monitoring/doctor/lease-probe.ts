@@ -21,7 +21,11 @@ import type {
   LeaseStage,
   Snapshot,
 } from "../../cluster/driver.ts";
-import { AGENT_MISMATCH_REASON, GPUS_FAILED_REASON, GPUS_IN_USE_REASON } from "../../cluster/workers/reasons.ts";
+import {
+  AGENT_MISMATCH_REASON,
+  GPUS_FAILED_REASON,
+  GPUS_IN_USE_REASON,
+} from "../../cluster/workers/reasons.ts";
 import {
   PROBE_DONE_MARKER,
   type ProbeOutput,
@@ -41,7 +45,13 @@ export const STILL_STARTING_REASON = "StillStarting";
 const TEST_TIME_LIMIT_SECONDS = 240;
 const INPUT_FILE_NAME = "probe";
 /** The reason codes of a pending pod that waiting will not fix. */
-const PERMANENT_FAILURE_REASONS = [AGENT_MISMATCH_REASON, GPUS_FAILED_REASON, GPUS_IN_USE_REASON, "StartError", "RunContainerError"];
+const PERMANENT_FAILURE_REASONS = [
+  AGENT_MISMATCH_REASON,
+  GPUS_FAILED_REASON,
+  GPUS_IN_USE_REASON,
+  "StartError",
+  "RunContainerError",
+];
 const AGENT_MISMATCH_FIX =
   "Set `agentImage` to the agent of the daemon's release. In a lab, give the founder and this machine the same release.";
 

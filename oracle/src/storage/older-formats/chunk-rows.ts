@@ -2,9 +2,6 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Database } from "../journal/database.ts";
-import type { LeaseJournal } from "../journal/leases.ts";
-import type { Row } from "../journal/tables.ts";
 import type { BlobStore } from "../chunks/blob-store.ts";
 import {
   downloadPinOf,
@@ -13,6 +10,9 @@ import {
   uploadPinOf,
   volumePinPrefix,
 } from "../chunks/pins.ts";
+import type { Database } from "../journal/database.ts";
+import type { LeaseJournal } from "../journal/leases.ts";
+import type { Row } from "../journal/tables.ts";
 
 interface ChunkMigrationDeps {
   readonly blobs: BlobStore;

@@ -6,7 +6,6 @@ import { describe, it } from "node:test";
 import { type Digest, digestOf } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { inputPinPrefix, readablePinPrefix } from "../../../src/storage/chunks/pins.ts";
-import { migrateChunkRowsToPins } from "../../../src/storage/older-formats/chunk-rows.ts";
 import { FileCache } from "../../../src/storage/downloads/file-cache.ts";
 import { BACKUP_RETENTION_MS } from "../../../src/storage/journal/backups.ts";
 import { Database } from "../../../src/storage/journal/database.ts";
@@ -15,6 +14,7 @@ import { LeaseJournal, type LeaseRecord } from "../../../src/storage/journal/lea
 import type { Row } from "../../../src/storage/journal/tables.ts";
 import { type JournalledTransaction, TransactionJournal } from "../../../src/storage/journal/transactions.ts";
 import { createLogStore } from "../../../src/storage/logs/log-store.ts";
+import { migrateChunkRowsToPins } from "../../../src/storage/older-formats/chunk-rows.ts";
 import { databasesIn } from "../../../src/storage/state-folder/databases.ts";
 import { openStateFolder } from "../../../src/storage/state-folder/state-folder.ts";
 import { volumeTables } from "../../../src/storage/volumes/volume-store.ts";
