@@ -126,7 +126,7 @@ func TestCallersWithoutTheTokenGetNoAnswer(t *testing.T) {
 		"example.org:443\n":                  "",
 		strings.Repeat("x", 2000):            "",
 		"token example.org:443\n":            "!example.org:443 does not answer: nobody is there",
-		"token example.org:25\n":             "-port 25 is closed for all tasks",
+		"token example.org:25\n":             "-unreachable port 25 is closed for all tasks",
 		"GET http://example.org/ HTTP/1.1\n": "",
 	} {
 		conn, err := net.Dial("tcp", listener.Addr().String())
