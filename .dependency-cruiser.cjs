@@ -70,7 +70,7 @@ module.exports = {
     ),
     ...layers(
       "oracle/src/storage",
-      "journal sales logs chunks disk volumes downloads state-folder".split(" "),
+      "journal sales logs chunks disk volumes downloads state-folder older-formats".split(" "),
     ),
     ...layers("oracle/src/leases", "result plan progress bucket".split(" ")),
     ...layers("oracle/src/monitoring", ["doctor", "console"]),
