@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
+import { Encrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { decrypt, encrypt, isEncrypted } from "../../src/founder/age.ts";
 
@@ -30,6 +31,12 @@ describe("the format of age", () => {
       const plain = randomBytes(size);
       assert.ok(plain.equals(await opened(await sealed(plain))), `${size}`);
     }
+  });
+
+  it("does not blame the password for a file that was encrypted to a key", async () => {
+    const encrypter = new Encrypter();
+    encrypter.addRecipient(await identityToRecipient(await generateIdentity()));
+    await assert.rejects(opened(Buffer.from(await encrypter.encrypt("a"))), /^Error: it has no password/);
   });
 
   it("tells a wrong password from a file that was changed, cut or extended", async () => {
