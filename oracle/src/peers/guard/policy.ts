@@ -7,7 +7,13 @@
 
 import { lookup } from "node:dns/promises";
 import { type BlockList, isIP } from "node:net";
-import { addressScopeOf, DekuperError, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
+import {
+  addressScopeOf,
+  DekuperError,
+  type DirectoryNode,
+  isDekuperError,
+  withoutNat64,
+} from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { containsAddress, toBlockList, toCidr } from "../../base/ip-ranges.ts";
@@ -152,10 +158,3 @@ function isPublishedBy(nodes: readonly DirectoryNode[], multiaddr: string): bool
 /** A campus may give its workstations public addresses in one subnet. */
 const isLabAddress = (address: string): boolean =>
   addressScopeOf(address) === "private" || isPublicAddress(address);
-
-/** On a network without IPv4, DNS64 wraps each IPv4 address in the prefix of RFC 6052. */
-function withoutNat64(address: string): string {
-  const groups = /^64:ff9b::(\w+):(\w+)$/.exec(address)?.slice(1);
-  const words = groups?.map((group) => Number.parseInt(group, 16));
-  return words?.flatMap((word) => [word >> 8, word & 0xff]).join(".") ?? address;
-}

@@ -1,3 +1,4 @@
+import ipaddr from "ipaddr.js";
 import { KubernetesError } from "../errors.ts";
 
 /** The addresses of one cluster. */
@@ -60,7 +61,7 @@ export interface SubnetChoice {
 /** Chooses an address plan that no other cluster uses and that does not overlap the host's routes. */
 export function chooseSubnet(choice: SubnetChoice): number {
   const { taken, preferred = -1, avoidsPrivate } = choice;
-  const routes = choice.hostRoutes.filter((route) => parseCidr(route).length >= WIDEST_NETWORK);
+  const routes = choice.hostRoutes.filter((route) => parseCidr(route)[1] >= WIDEST_NETWORK);
   const isFree = (index: number): boolean => {
     const { linkCidr, podCidr } = clusterAddresses(index);
     return (
@@ -84,14 +85,10 @@ export function chooseSubnet(choice: SubnetChoice): number {
 
 /** Tells whether two IPv4 networks overlap. */
 export function overlaps(a: string, b: string): boolean {
-  const [left, right] = [parseCidr(a), parseCidr(b)];
-  const shared = Math.min(left.length, right.length);
-  const mask = shared === 0 ? 0 : (0xffffffff << (32 - shared)) >>> 0;
-  return (left.address & mask) >>> 0 === (right.address & mask) >>> 0;
+  const [[left, leftLength], [right, rightLength]] = [parseCidr(a), parseCidr(b)];
+  return left.match(right, Math.min(leftLength, rightLength));
 }
 
-function parseCidr(cidr: string): { address: number; length: number } {
-  const [address = "", length = "32"] = cidr.split("/");
-  const bytes = address.split(".").map(Number);
-  return { address: bytes.reduce((sum, byte) => ((sum << 8) | byte) >>> 0, 0), length: Number(length) };
-}
+/** `ip route` prints a route to one host without a prefix length. */
+const parseCidr = (cidr: string): [ipaddr.IPv4, number] =>
+  ipaddr.IPv4.parseCIDR(cidr.includes("/") ? cidr : `${cidr}/32`);

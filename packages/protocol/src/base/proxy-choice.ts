@@ -1,4 +1,5 @@
 /** Chooses the HTTP proxy for a host from the environment variables, and describes proxy failures. */
+import { isInRange } from "./address-scope.ts";
 import { DekuperError } from "./errors.ts";
 
 export type Env = Readonly<Record<string, string | undefined>>;
@@ -39,19 +40,9 @@ export function proxyFor(host: string, port: number, env: Env, isPlain = false):
     : new URL(named);
 }
 
-/**
- * Matches a `NO_PROXY` entry: `*`, an IPv4 CIDR block, or a domain (including subdomains) or IP address with an optional
- * port.
- */
+/** Matches a `NO_PROXY` entry: `*`, a CIDR range, or a domain (including subdomains) or IP address with an optional port. */
 function matchesNoProxyEntry(entry: string, host: string, port: number): boolean {
-  const [, block, length] = /^([\d.]+)\/(\d+)$/.exec(entry) ?? [];
-  if (block !== undefined) {
-    const networkOf = (address: string) =>
-      Math.floor(
-        address.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0) / 2 ** (32 - Number(length)),
-      );
-    return networkOf(block) === networkOf(host);
-  }
+  if (entry.includes("/")) return isInRange(host, entry);
   const name = entry.replace(/^\*?\./, "");
   const names = [host, `${host}:${port}`, `[${host}]`, `[${host}]:${port}`];
   return entry === "*" || names.some((own) => own === name || own.endsWith(`.${name}`));
