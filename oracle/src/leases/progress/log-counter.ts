@@ -1,4 +1,4 @@
-import type { CounterReading } from "./counter-syntax.ts";
+import type { CounterKind, CounterToken } from "@dekuper/protocol";
 import { StepTimer } from "./step-timer.ts";
 
 /** What surrounds one appearance of a counter. */
@@ -21,7 +21,7 @@ const STEADY_SPEED = { rises: 6, factor: 1.3 } as const;
 /** Observes how one number in a log behaves: whether it rises steadily, starts over, or goes back. */
 export class LogCounter {
   readonly timer = new StepTimer();
-  readonly kind: CounterReading["kind"];
+  readonly kind: Exclude<CounterKind, "otherStep" | "stepCount">;
   readonly total: number | undefined;
   readonly first: number;
   value: number;
@@ -44,8 +44,9 @@ export class LogCounter {
   private metricLinesAtRise = Number.POSITIVE_INFINITY;
   private behind: { readonly from: number; value: number; at: number; rises: number } | undefined;
 
-  constructor({ kind, total, value }: CounterReading, context: ReadingContext) {
-    this.kind = kind;
+  constructor({ kind, total, value }: CounterToken, context: ReadingContext) {
+    // A setting never rises, so any counter of steps can be given the benefit of the doubt.
+    this.kind = kind === "otherStep" || kind === "stepCount" ? "step" : kind;
     this.total = total;
     this.first = this.value = value;
     this.previous = context;

@@ -6,12 +6,12 @@ const MAX_LINE_LENGTH = 1_000;
 export class LogLineSplitter {
   private rest = "";
 
-  /** Returns the lines that these bytes complete. If `isCut`, bytes were skipped, and the first line lacks its start. */
-  split(bytes: Uint8Array): { readonly lines: string[]; readonly isCut: boolean } {
+  /** Returns the lines that these bytes complete, except one whose start was skipped. */
+  split(bytes: Uint8Array): string[] {
     const isCut = bytes.length > LOG_TAIL_SEARCH_BYTES;
     const tail = Buffer.from(bytes.subarray(-LOG_TAIL_SEARCH_BYTES)).toString("latin1");
     const lines = ((isCut ? "" : this.rest) + tail).split(/[\r\n]/);
     this.rest = (lines.pop() ?? "").slice(0, MAX_LINE_LENGTH);
-    return { lines, isCut };
+    return lines.slice(isCut ? 1 : 0);
   }
 }

@@ -6,7 +6,7 @@
  */
 
 import type { AttemptTime } from "@dekuper/protocol";
-import { parseLine } from "./counter-syntax.ts";
+import { tokenizeLogLine } from "@dekuper/protocol";
 import { LogCounter } from "./log-counter.ts";
 import { LogLineSplitter } from "./log-lines.ts";
 import { secondsPerStep } from "./step-timer.ts";
@@ -21,6 +21,10 @@ interface Candidate {
 }
 
 const MAX_COUNTERS = 32;
+const MAX_PARSED_LENGTH = 400;
+/** Matches a loss, or any number with three decimals that is neither a time of day nor followed by a unit. */
+const METRIC_PATTERN =
+  /loss\w*\W{1,6}(?:\d|nan)|(?<![\w.]|\d:)\d{1,4}\.\d{3,}(?![\d.]| ?(?:m?s|sec\w*|it|[kmg]i?b)\b)/;
 /** An unfinished loop counts as abandoned once it has been silent for this many times as long as it ran. */
 const ABANDONED_FACTOR = 10;
 
@@ -42,8 +46,7 @@ export class PaceReader {
   /** Parses the next bytes of the log. `at` is when they arrived, in fractional Unix seconds. */
   read(bytes: Uint8Array, at: number): void {
     this.readAt = Math.max(this.readAt, at);
-    const { lines, isCut } = this.splitter.split(bytes);
-    for (const line of lines.slice(isCut ? 1 : 0)) if (/\d/.test(line)) this.readLine(line);
+    for (const line of this.splitter.split(bytes)) if (/\d/.test(line)) this.readLine(line);
   }
 
   /** The main loop is the one that takes longest. Of the counters that advance along with it, the most telling one wins. */
@@ -59,7 +62,8 @@ export class PaceReader {
   }
 
   private readLine(line: string): void {
-    const { readings, hasMetric, isBar } = parseLine(line);
+    const { text, counters: readings, bar } = tokenizeLogLine(line.slice(0, MAX_PARSED_LENGTH));
+    const [hasMetric, isBar] = [METRIC_PATTERN.test(text), bar !== undefined];
     if (hasMetric && readings.every(({ total }) => total === undefined)) this.metricLines++;
     let leading: LogCounter | undefined;
     const epochFirst = readings.toSorted(
@@ -68,9 +72,10 @@ export class PaceReader {
     for (const reading of epochFirst) {
       const outer = reading.kind === "epoch" ? undefined : (leading ?? this.epoch);
       const context = { at: this.readAt, isBar, hasMetric, metricLines: this.metricLines, outer };
-      const counter = this.counters.get(reading.key) ?? new LogCounter(reading, context);
+      const key = `${reading.kind === "epoch" ? "" : `${reading.label} `}${reading.total}`;
+      const counter = this.counters.get(key) ?? new LogCounter(reading, context);
       counter.observe(reading.value, context);
-      this.remember(reading.key, counter);
+      this.remember(key, counter);
       if (reading.kind === "epoch") this.epoch = counter;
       else if (reading.total !== undefined) leading = counter;
     }

@@ -1,10 +1,8 @@
+import { tokenizeLogLine } from "../log-counters.ts";
 import { type MetricPoint, type MetricSample, parsePythonNumber, thinned } from "./curves.ts";
 
 const FLOAT_PATTERN = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
 const DATA_SPLIT_PATTERN = "(train|val|eval|test)[a-z]{0,8}";
-/** Matches a step counter such as `step 10/5000`, capturing the current step and the optional total. */
-const STEP_PATTERN =
-  /(?<![a-z])(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d+)(?![.\d])(?: ?(?:\/|of) ?(\d+)(?![.,\d]))?/i;
 /** Hugging Face Trainer filters out NaN losses and prints 0, so only the gradient norm reveals them. */
 const NON_FINITE_GRAD_NORM_PATTERN = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
 /** Only this many characters of each log line are searched. */
@@ -19,7 +17,7 @@ const NAME_VALUE_PATTERN = new RegExp(
 );
 /** Names to skip when discovering metrics: losses (which have their own pattern), counters and common English words. */
 const IGNORED_NAME_PATTERN = new RegExp(
-  `^((${DATA_SPLIT_PATTERN}[_/])?loss|(global_)?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
+  `^((${DATA_SPLIT_PATTERN}[_/])?loss|((global|train)[_/])?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
   "i",
 );
 /** Maximum number of automatically discovered curves. */
@@ -93,8 +91,10 @@ export class LogCurves {
   read(whole: string): void {
     const line = whole.slice(0, MAX_LINE_LENGTH);
     if (this.#patterns === undefined && !TRAINING_LINE_PATTERN.test(line)) return;
-    const [, named, total] = STEP_PATTERN.exec(line) ?? [];
-    const step = named === undefined ? undefined : Number(named);
+    const { counters } = tokenizeLogLine(line);
+    // The step of another loop is still the best position for the values beside it.
+    const { value: step, total } =
+      counters.find(({ kind }) => kind === "step") ?? counters.find(({ kind }) => kind === "otherStep") ?? {};
     const add = (curves: Map<string, CurveBuilder>, name: string, value: number): void => {
       const curve = curves.get(name) ?? new CurveBuilder();
       curves.set(name, curve);
@@ -107,7 +107,7 @@ export class LogCurves {
         qualifiedMetricName(dataSet, "loss"),
         value === 0 && NON_FINITE_GRAD_NORM_PATTERN.test(line) ? Number.NaN : value,
       );
-      if (step !== undefined && total !== undefined) this.progress = { step, total: Number(total) };
+      if (step !== undefined && total !== undefined) this.progress = { step, total };
     }
     for (const [name, text] of this.#othersIn(line))
       add(this.#others, name, parsePythonNumber(text) as number);
