@@ -1,5 +1,6 @@
 import { DekuperError } from "../../base/errors.ts";
 import { type Message, msg, onCommandLine } from "../../base/message.ts";
+import { singleQuoted } from "../../base/shell-quote.ts";
 import { parseMiB } from "../../base/units.ts";
 import { RESERVED_ENV } from "../../task/spec.ts";
 import type { TaskFile } from "../task-file.ts";
@@ -10,7 +11,6 @@ export type YamlFields = Readonly<Record<string, unknown>>;
 export const isYamlFields = (value: unknown): value is YamlFields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 export const toArray = (value: unknown): readonly unknown[] => [value ?? []].flat();
-const shellQuote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
 /** One kind of GPU that a task accepts. An empty `model` matches any GPU. */
 export interface Accelerator {
@@ -226,7 +226,9 @@ export class Translation {
       [
         "#!/bin/bash",
         variables,
-        ...own.flatMap(([name, value]) => (value === undefined ? [] : `export ${name}=${shellQuote(value)}`)),
+        ...own.flatMap(([name, value]) =>
+          value === undefined ? [] : `export ${name}=${singleQuoted(value)}`,
+        ),
         ...first,
         ...SHELL_SHIMS.flatMap(([sign, line]) => (sign.test(text) ? [line] : [])),
         text,
@@ -252,7 +254,7 @@ export const gitInputUrl = (url: unknown, version: unknown): string =>
 export const quoteShellPath = (path: string): string =>
   path
     .replace(/(?<=[^/])\/+$/, "")
-    .replace(/^(~(?:\/|$))?(.*)$/s, (_, home = "", rest) => home + (rest && shellQuote(rest)));
+    .replace(/^(~(?:\/|$))?(.*)$/s, (_, home = "", rest) => home + (rest && singleQuoted(rest)));
 
 /** Returns the lower bound of `4+`, `24GB..`, `1..8` or `{ min: 1 }`, or the upper bound if there is no other, as in `..8`. */
 export function lowerBoundOf(range: unknown): string | undefined {
