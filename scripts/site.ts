@@ -2,14 +2,15 @@
 import { cp, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
-import { decodeText, tryParseJson } from "@dekuper/protocol";
+import { decodeFile, tryParseJson } from "@dekuper/protocol";
 import { SECURITY_HEADERS } from "../frontend/features/shell/security.ts";
 import { buildDapp, dappFolder } from "../packages/provision/src/app.ts";
 import { noProgress } from "../packages/provision/src/progress.ts";
 
 async function writeSite(networkFile: string, folder: string): Promise<void> {
+  const text = decodeFile(await readFile(networkFile), networkFile, "CONFIG_INVALID");
   // This leaves out a test account's key.
-  const network = parseNetwork(tryParseJson(await readFile(networkFile).then(decodeText)), networkFile);
+  const network = parseNetwork(tryParseJson(text), networkFile);
   console.error("Building the app.");
   await buildDapp(noProgress);
   await cp(dappFolder, folder, { recursive: true });

@@ -1,6 +1,6 @@
 /** `images.json`: what `npm run images` has made, for `npm run deploy`. */
 import { readFileSync } from "node:fs";
-import { DekuperError, decodeText, isImageByDigest, tryParseJson } from "@dekuper/protocol";
+import { DekuperError, decodeFile, isImageByDigest, tryParseJson } from "@dekuper/protocol";
 
 export interface ImagesFile {
   /** The image of the daemon and the command, by digest. */
@@ -13,13 +13,13 @@ export interface ImagesFile {
 }
 
 export function readImagesFile(path: string): ImagesFile {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = decodeText(readFileSync(path));
+    bytes = readFileSync(path);
   } catch (cause) {
     throw invalid(`${path} cannot be read (${(cause as NodeJS.ErrnoException).code}).`);
   }
-  const file = tryParseJson<ImagesFile>(text);
+  const file = tryParseJson<ImagesFile>(decodeFile(bytes, path, "CONFIG_INVALID"));
   if (typeof file?.chart === "string" && [file.node, file.agent].every(isImageByDigest)) return file;
   throw invalid(`${path} does not name the images and the chart.`);
 }

@@ -62,13 +62,11 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "python train.py",
     log: [/^seen 0$/m],
   },
-  "a freeze of conda on Windows, in Latin-1": {
+  "a freeze of conda on Windows": {
     files: {
       "train.py": TRAIN,
-      "requirements.txt": Buffer.from(
+      "requirements.txt":
         "# für\r\nwebcolors @ file:///C:/b/work\r\npywin32==306\r\n-e ../lib\r\n-c pins.txt\r\n",
-        "latin1",
-      ),
       "pins.txt": "webcolors==1.13",
     },
     command: `python train.py && ${PIP_SEES}`,

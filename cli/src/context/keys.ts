@@ -8,7 +8,7 @@ import { existsSync, globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SpendingKey } from "@dekuper/client/internal/account";
-import { type Address, DekuperError, decodeText, type Hex } from "@dekuper/protocol";
+import { type Address, DekuperError, decodeFile, type Hex } from "@dekuper/protocol";
 import { configFolder } from "../base/folders.ts";
 import { writePrivateFile } from "../base/private-files.ts";
 import { askPassword } from "../output/prompt.ts";
@@ -130,7 +130,7 @@ export async function readKey(
 }
 
 async function readText(path: string): Promise<string> {
-  return decodeText(await readBytes(path));
+  return decodeFile(await readBytes(path), path, "KEYSTORE_INVALID");
 }
 
 /** Reads a key or password file without decoding it, because a byte order mark may be part of a keystore's password. */

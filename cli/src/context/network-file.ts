@@ -9,7 +9,7 @@ import { dirname, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
 import {
   DekuperError,
-  decodeText,
+  decodeFile,
   LOCAL_CHAIN_IDS,
   type Network,
   newerThanThis,
@@ -45,17 +45,19 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
   const wanted = named ?? (env.DEKUPER_NETWORK || readDefaultMarket(stateDir));
   const isPath = wanted !== undefined && /[/\\]|\.json$/.test(wanted);
   const path = isPath ? wanted : networkFileOf(stateDir, wanted ?? LOCAL_MARKET_NAME);
-  const text = await readFile(path)
-    .then(decodeText)
-    .catch((cause) => {
-      const message =
-        wanted === undefined
-          ? `No network is given and no local one runs (${path} does not exist).`
-          : `There is no network ${wanted} (${path} cannot be read).`;
-      throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
-    });
+  const bytes = await readFile(path).catch((cause) => {
+    const message =
+      wanted === undefined
+        ? `No network is given and no local one runs (${path} does not exist).`
+        : `There is no network ${wanted} (${path} cannot be read).`;
+    throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
+  });
   const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL_MARKET_NAME));
-  const { network: found, content } = parseNetworkFile(text, path, isHere);
+  const { network: found, content } = parseNetworkFile(
+    decodeFile(bytes, path, "NETWORK_UNKNOWN"),
+    path,
+    isHere,
+  );
   const own = isHere && found.local ? undefined : ownRpcUrls(env);
   const network = own === undefined ? found : { ...found, rpcUrls: own, publicRpcUrls: found.rpcUrls };
   if (!network.local) return { network, stateDir, ...(network.lab && !isPath && { joinedFile: path }) };
@@ -65,7 +67,7 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
 }
 
 export async function readNetworkFile(path: string, isOwn = false): Promise<NetworkFile> {
-  return parseNetworkFile(await readFile(path).then(decodeText), path, isOwn);
+  return parseNetworkFile(decodeFile(await readFile(path), path, "NETWORK_UNKNOWN"), path, isOwn);
 }
 
 /**

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { aNetwork } from "../../../packages/client/test/builders.ts";
+import { NOT_TEXT, SAVED_BY_EDITORS } from "../../../packages/protocol/test/encodings.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findNetwork } from "../../src/context/network-file.ts";
 
@@ -56,12 +57,15 @@ describe("a network file that brings a key", () => {
   });
 });
 
-it("reads a network file that Windows has saved with a byte order mark, or in UTF-16", async () => {
+it("reads a network file as editors save it, and says why any other is not text", async () => {
   const { path } = fileOf(8453);
-  const expected = await findNetwork(path, {});
-  const text = `\ufeff${readFileSync(path, "utf8")}`;
-  for (const encoding of ["utf8", "utf16le"] as const) {
-    writeFileSync(path, text, encoding);
-    assert.deepEqual(await findNetwork(path, {}), expected, encoding);
+  const [expected, text] = [await findNetwork(path, {}), readFileSync(path, "utf8")];
+  for (const [kind, save] of Object.entries(SAVED_BY_EDITORS)) {
+    writeFileSync(path, save(text));
+    assert.deepEqual(await findNetwork(path, {}), expected, kind);
+  }
+  for (const { save, problem } of Object.values(NOT_TEXT)) {
+    writeFileSync(path, save(text));
+    await assert.rejects(findNetwork(path, {}), { code: "NETWORK_UNKNOWN", message: problem(".json") });
   }
 });

@@ -6,11 +6,12 @@ import { describe, it } from "node:test";
 import { openFindings } from "../../../packages/client/src/model/findings.ts";
 import { slurmHints } from "../../../packages/project/src/command/slurm-detection.ts";
 import { SRUN_OPTIONS } from "../../../packages/project/src/slurm/srun.ts";
+import { NOT_TEXT } from "../../../packages/protocol/test/encodings.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../../src/task/find-task.ts";
 import { sweepWithArray, withSlurmFlag } from "../../src/task/slurm-script.ts";
 
-const project = (files: Record<string, string>) =>
+const project = (files: Record<string, string | Buffer>) =>
   scratchFolder({ "pyproject.toml": "", "train.py": "", ...files });
 
 async function job(directives: string, flags: ScriptOptions = {}, body = "srun python train.py") {
@@ -211,4 +212,13 @@ describe("a Slurm script", () => {
     const lists = source.match(/(?<=Options = `)[^`]+/g) ?? [];
     assert.deepEqual(lists.join(" ").split(/\s+/), [...SRUN_OPTIONS.long, ...SRUN_OPTIONS.short]);
   });
+});
+
+it("a Slurm script may have a byte order mark and CRLF, and is refused if it is not UTF-8", async () => {
+  const text = "#!/bin/bash\n#SBATCH -N2\nsrun python train.py\n";
+  const find = (script: string | Buffer) => findTask(["job.sbatch"], {}, project({ "job.sbatch": script }));
+  assert.equal((await find(`\ufeff${text.replaceAll("\n", "\r\n")}`)).file?.workers, 2);
+  await assert.rejects(find(Buffer.from(`\ufeff${text}`, "utf16le")), /job.sbatch:1: .* script in UTF-16/);
+  for (const { save, problem } of Object.values(NOT_TEXT))
+    await assert.rejects(find(save(text)), problem("job.sbatch"));
 });

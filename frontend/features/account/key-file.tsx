@@ -1,6 +1,6 @@
 import { readKeyFile } from "@dekuper/client";
 import { newSpendingKey, type SpendingKey, writeKeyFile } from "@dekuper/client/internal/account";
-import { DekuperError, decodeBlob } from "@dekuper/protocol";
+import { DekuperError, decodeFile } from "@dekuper/protocol";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -52,7 +52,8 @@ export function KeyFilePicker({
 }) {
   const id = useId();
   const open = useAction(async (file: File) => {
-    const text = await decodeBlob(file.slice(0, MAX_KEY_FILE_BYTES));
+    const bytes = new Uint8Array(await file.slice(0, MAX_KEY_FILE_BYTES).arrayBuffer());
+    const text = decodeFile(bytes, file.name, "KEYSTORE_INVALID");
     onKey(readKeyFile(text), parseSecrecy(/^secrecy:\s*(\w+)/m.exec(text)?.[1]));
   });
   const choose = (event: ChangeEvent<HTMLInputElement>) => {

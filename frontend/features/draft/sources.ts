@@ -7,7 +7,7 @@ import type { PickedFile } from "@dekuper/client";
 import type { PickedSelection } from "@dekuper/client/internal/tasks";
 import { SCRIPT_EXTENSION } from "@dekuper/project/command";
 import { isKeyPath } from "@dekuper/project/secrets";
-import { decodeBlob, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
+import { decodeFile, decodeText, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
 import { sha256, stringToBytes } from "viem";
 import { type Draft, type DraftSource, isTaskFile, sourceOf } from "./draft.ts";
 import { fieldOf, listFieldOf, withFields } from "./edit.ts";
@@ -87,13 +87,14 @@ export async function withFileInEditor(draft: Draft, path: string): Promise<Draf
   const files = draft.files.filter((file) => file.path !== path);
   if (isTaskFile(path) && path === draft.start) {
     if (blob.size > MAX_TASK_FILE_BYTES) throw tooLargeError(path);
-    const yaml = await decodeBlob(blob);
+    const yaml = decodeFile(new Uint8Array(await blob.arrayBuffer()), path, "TASK_FILE_INVALID");
     const taskDigest = digestOf(yaml);
     // If the file is unchanged on disk, keep the settings that the user made in the form.
     if (taskDigest === draft.taskDigest) return { ...draft, files };
     return asPreselected({ ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined });
   }
-  const text = blob.size <= MAX_EDITABLE_FILE_BYTES ? await decodeBlob(blob) : "\0";
+  if (blob.size > MAX_EDITABLE_FILE_BYTES) return draft;
+  const text = decodeText(new Uint8Array(await blob.arrayBuffer()));
   return /[\0\ufffd]/.test(text) ? draft : { ...draft, files, texts: { [path]: text, ...draft.texts } };
 }
 

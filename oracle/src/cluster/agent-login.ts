@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { DekuperError, decodeText, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
+import { DekuperError, decodeFile, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
 import { type AgentImage, renderAgentPullSecret, repositoryOf } from "./objects/login.ts";
@@ -33,11 +33,10 @@ export async function readRegistryLogin(file: string, repository: string): Promi
     const fix = "Make the pull secret with `kubectl create secret docker-registry`: see deploy/README.md.";
     return new DekuperError("CONFIG_INVALID", `pullSecretFile: ${file} ${problem}.`, { details: { fix } });
   };
-  const content = await readFile(file)
-    .then(decodeText)
-    .catch(({ code }: NodeJS.ErrnoException) => {
-      throw invalid(`cannot be read (${code})`);
-    });
+  const bytes = await readFile(file).catch(({ code }: NodeJS.ErrnoException) => {
+    throw invalid(`cannot be read (${code})`);
+  });
+  const content = decodeFile(bytes, file, "CONFIG_INVALID");
   const { auths } = dockerConfigSchema.safeParse(tryParseJson(content)).data ?? {};
   if (auths === undefined) throw invalid("is not in the format of Docker's config.json");
   const fitting = Object.entries(auths)

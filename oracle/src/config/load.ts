@@ -1,6 +1,13 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { DekuperError, decodeText, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
+import {
+  DekuperError,
+  decodeFile,
+  isDekuperError,
+  type Network,
+  networkSchema,
+  ownRpcUrls,
+} from "@dekuper/protocol";
 import { parse as parseYaml, type ScalarTag } from "yaml";
 import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
@@ -21,10 +28,11 @@ const ADDRESS_YAML_TAG: ScalarTag = {
 export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, text?: string): OracleConfig {
   let content: unknown;
   try {
-    content = parseYaml(text ?? decodeText(readFileSync(path)), {
+    content = parseYaml(text ?? decodeFile(readFileSync(path), path, "CONFIG_INVALID"), {
       customTags: (usual) => [ADDRESS_YAML_TAG, ...usual],
     });
   } catch (cause) {
+    if (isDekuperError(cause)) throw cause;
     if ((cause as NodeJS.ErrnoException).code === "ENOENT")
       throw new DekuperError("CONFIG_INVALID", `${path} cannot be read: there is no such file.`, {
         cause,
@@ -102,8 +110,9 @@ function isSecret(key: string): boolean {
 
 function readJson(path: string): unknown {
   try {
-    return JSON.parse(decodeText(readFileSync(path)));
+    return JSON.parse(decodeFile(readFileSync(path), path, "CONFIG_INVALID"));
   } catch (cause) {
+    if (isDekuperError(cause)) throw cause;
     throw new DekuperError("CONFIG_INVALID", `network: ${path} cannot be read as JSON.`, { cause });
   }
 }

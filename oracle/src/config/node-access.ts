@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { DekuperError, decodeText } from "@dekuper/protocol";
+import { DekuperError, decodeFile, isDekuperError } from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
 import { type Address, getAddress } from "viem";
 import type { OracleConfig } from "./schema.ts";
@@ -7,9 +7,12 @@ import type { OracleConfig } from "./schema.ts";
 /** Reads the node's address from its keystore, without the password. Throws `KEYSTORE_INVALID`. */
 export function nodeAddressOf({ keystore }: Pick<OracleConfig, "keystore">): Address {
   try {
-    const { address } = JSON.parse(decodeText(readFileSync(keystore))) as { address: string };
+    const { address } = JSON.parse(decodeFile(readFileSync(keystore), keystore, "KEYSTORE_INVALID")) as {
+      address: string;
+    };
     return getAddress(`0x${address.replace(/^0x/, "").toLowerCase()}`);
   } catch (cause) {
+    if (isDekuperError(cause)) throw cause;
     throw new DekuperError("KEYSTORE_INVALID", `${keystore} is missing, or names no address.`, { cause });
   }
 }

@@ -8,6 +8,7 @@ import { Secret } from "@dekuper/protocol/node";
 import { pino } from "pino";
 import { stringify } from "yaml";
 import { deployment } from "../../../packages/protocol/test/builders.ts";
+import { NOT_TEXT, SAVED_BY_EDITORS } from "../../../packages/protocol/test/encodings.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { loadConfig, networkOf, parseConfig } from "../../src/config/load.ts";
 
@@ -232,4 +233,15 @@ describe("a secret", () => {
       assert.ok(!isShown(error.message + JSON.stringify(error) + inspect(error)));
     }
   });
+});
+
+it("reads the settings and the network file as editors save them, and says why any other is not text", () => {
+  const texts = { "node.yaml": stringify(minimal), "network.json": JSON.stringify(network) };
+  for (const [name, text] of Object.entries(texts)) {
+    const read = (bytes: Buffer) =>
+      networkOf(loadConfig(join(scratchFolder({ ...texts, [name]: bytes }), "node.yaml"), {}));
+    for (const save of Object.values(SAVED_BY_EDITORS)) assert.equal(read(save(text)).name, "test");
+    for (const { save, problem } of Object.values(NOT_TEXT))
+      assert.throws(() => read(save(text)), { code: "CONFIG_INVALID", message: problem(name) });
+  }
 });

@@ -9,7 +9,7 @@ from argparse import Namespace
 from pathlib import Path
 
 from environment import image_packages
-from process import read_text
+from process import read_lossy, read_text
 from project import inline_dependencies
 from requirements import Requirements, read_groups
 from sources import glob_all, hash_files
@@ -76,9 +76,9 @@ def earlier_setup() -> str:
 
 def gpus_and_driver() -> list[str]:
     files = glob_all(Path("/proc/driver/nvidia"), ["gpus/*/information", "version"])
-    return sorted({read_text(file).partition("\n")[0] for file in files})
+    return sorted({read_lossy(file).partition("\n")[0] for file in files})
 
 
 def cpu_features() -> list[str]:
-    text = read_text("/proc/cpuinfo") if os.path.exists("/proc/cpuinfo") else ""
+    text = read_lossy("/proc/cpuinfo") if os.path.exists("/proc/cpuinfo") else ""
     return re.findall(r"(?m)^(?:flags|Features)\s*:(.*)", text)[:1]

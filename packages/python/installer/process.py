@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 import signal
@@ -9,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import NoReturn
 
 PROGRESS_INTERVAL_SECONDS = 60
 MAX_REPORTED_LINES = 300
@@ -50,9 +52,9 @@ def run(*command: str | Path, cwd: str | Path = ".", env: dict[str, str] | None 
                 child.wait(PROGRESS_INTERVAL_SECONDS)
                 break
             except subprocess.TimeoutExpired:
-                last_line = read_text(log.name).strip().rpartition("\n")[2]
+                last_line = read_lossy(log.name).strip().rpartition("\n")[2]
                 log_line(f"Still installing: {last_line.strip()[:60] or describe_step(command)}")
-        output = read_text(log.name)
+        output = read_lossy(log.name)
     if child.returncode == -signal.SIGKILL:
         sys.exit(f"{CommandError(output).output_tail()}\nThe installer was killed. The task may need more memory.")
     if child.returncode != 0:
@@ -68,22 +70,28 @@ def command_succeeds(*command: str | Path) -> bool:
     return True
 
 
-def read_text(path: str | Path) -> str:
-    """Reads a text file in UTF-8, UTF-16, UTF-32 or Latin-1, and normalizes its line endings.
+def read_lossy(path: str | Path) -> str:
+    """Reads a log, or a script that is only searched. Invalid bytes become U+FFFD, and line endings are normalized."""
+    return Path(path).read_text("utf-8-sig", "replace")
 
-    Windows tools often write the wider encodings. They are recognized by a byte order mark, or by the zero
-    bytes that pad the first ASCII character.
+
+def read_text(path: str | Path) -> str:
+    """Reads a package file in UTF-8, or in UTF-16 with a byte order mark, and normalizes its line endings.
+
+    For any other file, it exits with the line and the cause.
     """
     data = Path(path).read_bytes()
-    zeros = tuple(byte == 0 for byte in data[:4])
-    if zeros[2:] == (True, True) or zeros[:2] == (True, True):
-        encoding = "utf-32-be" if zeros[0] else "utf-32-le"
-    elif data[:2] in (b"\xff\xfe", b"\xfe\xff") or any(zeros[:2]):
-        encoding = "utf-16-be" if data[0] in (0, 0xFE) else "utf-16-le"
-    else:
-        encoding = "utf-8"
+    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+    text = re.sub(r"\r\n?", "\n", data.decode(encoding, "replace"))
+
+    def fail(character: str, cause: str) -> NoReturn:
+        line = text.partition(character)[0].count("\n") + 1
+        sys.exit(f"{path}:{line}: {cause}. Save the file with the encoding UTF-8.")
+
+    if "\0" in text:
+        fail("\0", "this line has a NUL byte, so the file is binary, UTF-32, or UTF-16 without a byte order mark")
     try:
-        text = data.decode(encoding)
+        data.decode(encoding)
     except UnicodeDecodeError:
-        text = data.decode("latin-1")
-    return re.sub(r"\r\n?", "\n", text.replace("\ufeff", ""))
+        fail("\ufffd", "this line is not text in UTF-8 or UTF-16")
+    return text

@@ -12,7 +12,7 @@ import diagnosis
 from installs import Installer
 from local_paths import parse_local_requirement
 from origins import local_source_folder
-from process import CommandError, read_text
+from process import CommandError, read_lossy, read_text
 from requirements import Requirements, normalize_name, requirement_extras, requirement_name, requirement_path
 from tools import import_or_install
 
@@ -27,7 +27,7 @@ def parse_toml(text: str) -> dict[str, Any]:
 
 def inline_dependencies(script: str) -> list[str]:
     """Returns the dependencies from a script's inline metadata block, as defined by PEP 723."""
-    block = re.search(r"(?m)^# /// script[ \t]*\n((?:#(?: .*)?\n)*?)# ///[ \t]*$", read_text(script))
+    block = re.search(r"(?m)^# /// script[ \t]*\n((?:#(?: .*)?\n)*?)# ///[ \t]*$", read_lossy(script))
     return parse_toml(re.sub(r"(?m)^# ?", "", block[1])).get("dependencies", []) if block else []
 
 
@@ -38,9 +38,9 @@ class Project:
         self.folder = Path(folder).resolve()
         self.extras = set(map(normalize_name, extras))
         self.is_package = is_package
-        paths = [self.folder / name for name in ("pyproject.toml", "setup.cfg", "setup.py")]
-        toml, config, script = (read_text(path) if path.is_file() else "" for path in paths)
-        pyproject = parse_toml(toml)
+        toml_file, *setup_files = (self.folder / name for name in ("pyproject.toml", "setup.cfg", "setup.py"))
+        config, script = (read_lossy(path) if path.is_file() else "" for path in setup_files)
+        pyproject = parse_toml(read_text(toml_file) if toml_file.is_file() else "")
         self.project_table = pyproject.get("project", {})
         self.poetry_table = pyproject.get("tool", {}).get("poetry", {})
         names = re.findall(r"(?m)^name *= *([\w.-]+)", config)

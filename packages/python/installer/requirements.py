@@ -60,7 +60,7 @@ class Requirements:
         if path.resolve() in self.files:
             return
         self.files.append(path.resolve())
-        text = re.sub(r"[\xa0\u200b]|\x1b\[[0-9;]*m", "", read_text(path))
+        text = re.sub(r"[\xa0\u200b\ufeff]|\x1b\[[0-9;]*m", "", read_text(path))
         lines = re.sub(r"(^|\s)#.*", "", text).replace("\\\n", " ").split("\n")
         for line in filter(None, map(str.strip, lines)):
             self.add_line(line, path.parent, is_constraint)

@@ -5,7 +5,7 @@ import type { Market, MarketFacts } from "@dekuper/client/internal/market";
 import {
   chainOfMarket,
   DekuperError,
-  decodeText,
+  decodeFile,
   explorerUrl,
   LOCAL_CHAIN_IDS,
   type Network,
@@ -272,11 +272,12 @@ async function readFileOrUrl(source: string, signal: AbortSignal): Promise<strin
       cause,
     });
   if (!/^https?:\/\//i.test(source))
-    return readFile(source)
-      .then(decodeText)
-      .catch((cause) => {
+    return readFile(source).then(
+      (bytes) => decodeFile(bytes, source, "NETWORK_UNKNOWN"),
+      (cause) => {
         throw unreadable(cause.code === "ENOENT" ? "there is no such file" : cause.code, cause);
-      });
+      },
+    );
   if (!isHttpsOrLoopback(source))
     throw unreadable("anybody on the way could change a file that comes without https");
   try {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
 import { MAX_TASK_FILE_BYTES } from "@dekuper/protocol";
+import { NOT_TEXT, SAVED_BY_EDITORS } from "../../../protocol/test/encodings.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { openFindings } from "../../src/model/findings.ts";
 import { readEnvFiles } from "../../src/node/env-files.ts";
@@ -81,29 +82,17 @@ describe("a .env file", () => {
 });
 
 describe("a task file or a .env file", () => {
-  const utf16 = (text: string) => Buffer.from(text, "utf16le");
-
   it("is read in the encodings and line ends that editors save", async () => {
-    for (const save of [
-      (text: string) => `\ufeff${text}`,
-      (text: string) => text.replaceAll("\n", "\r"),
-      (text: string) => utf16(`\ufeff${text.replaceAll("\n", "\r\n")}`),
-      (text: string) => utf16(`\ufeff${text}`).swap16(),
-      (text: string) => utf16(text),
-      (text: string) => Buffer.concat([Buffer.from("# café\n", "latin1"), Buffer.from(text)]),
-    ]) {
+    for (const save of [...Object.values(SAVED_BY_EDITORS), (text: string) => text.replaceAll("\n", "\r")]) {
       deepEqual(await envOf(save("A=é😀\nB=2\n")), { A: "é😀", B: "2" });
       deepEqual((await taskOf(save("duration: 1m\nenv:\n  A: é😀\n"))).env, { A: "é😀" });
     }
   });
 
-  it("is refused if it cannot be decoded", async () => {
-    const message = /:\d: this is not text in UTF-8 or UTF-16/;
-    for (const read of [envOf, taskOf]) {
-      await rejects(read(Buffer.from("A=1\nB=café", "latin1")), { message: /:2: this is not text/ });
-      await rejects(read(utf16("\ufeffA=1").subarray(0, -1)), { message });
-      await rejects(read(utf16("\ufeffA=\ud800")), { message });
-      await rejects(read(Uint8Array.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0)), { message });
+  it("is refused with the line and the cause if it is not text", async () => {
+    for (const { save, problem } of Object.values(NOT_TEXT)) {
+      await rejects(envOf(save("A=1\n")), { message: problem(".env") });
+      await rejects(taskOf(save("duration: 1m\n")), { message: problem(".yaml") });
     }
   });
 

@@ -32,6 +32,7 @@ import {
 import { directiveWarnings, type KnownPaths, scriptWarnings, slurmWarnings } from "../slurm/warnings.ts";
 import { findEnvironmentUsage } from "./environments.ts";
 import { type InferredTask, inferTask, type TaskRequest } from "./infer-task.ts";
+import { readText } from "./packages/text.ts";
 
 /** `command` is the script, relative to `folder`, with its arguments. */
 export interface SlurmRequest extends TaskRequest {
@@ -45,7 +46,7 @@ export interface SlurmTask extends InferredTask {
   readonly array: JobArray | undefined;
 }
 
-/** Throws `INPUT_MISSING` if there is no such script, and `USAGE` if a directive is invalid. */
+/** Throws `INPUT_MISSING` if there is no such script, `PATH_INVALID` if it is not UTF-8, and `USAGE` if a directive is invalid. */
 export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> {
   const {
     files,
@@ -60,7 +61,11 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
       details: { path: typed },
       hint: "Correct the path; it is relative to the folder in which you are.",
     });
-  const directives = readDirectives(script);
+  const directives = readDirectives((await readText(files, path)) ?? "");
+  if (script.includes("\0"))
+    throw new DekuperError("PATH_INVALID", `${path}:1: a shell cannot run a script in UTF-16.`, {
+      hint: "Save the file with the encoding UTF-8.",
+    });
   const values = new Map(
     [...directives.values].filter(([name]) => !(request.memory && name.startsWith("mem"))),
   );

@@ -1,38 +1,36 @@
 /**
- * The one decoder for files that people edit: task files, ignore rules, network files, key files and package lists.
- * Editors and shells on Windows add a byte order mark or write UTF-16, and the user cannot see the difference.
+ * Turns the files that people edit into text. They are in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it.
+ * The mark is dropped here, so no parser has to expect one.
  */
 
-export type TextEncoding = "UTF-8" | `UTF-${16 | 32}${"LE" | "BE"}`;
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
+import type { ErrorCode } from "./error-catalogue.ts";
+import { DekuperError } from "./errors.ts";
 
-/**
- * Detects the encoding from the byte order mark. Without one, it assumes that the first character is ASCII and looks at
- * the zero bytes.
- */
-export function detectEncoding(bytes: Uint8Array): { encoding: TextEncoding; hasWideMark: boolean } {
-  const shape = [...bytes.subarray(0, 4)]
-    .map((byte) => (byte === 0 ? "0" : byte >= 0xfe ? "m" : "x"))
-    .join("");
-  const order = shape.startsWith("0") || bytes[0] === 0xfe ? "BE" : "LE";
-  const hasWideMark = shape.includes("mm");
-  if (/^(mm00|00mm|x000|000x)$/.test(shape)) return { encoding: `UTF-32${order}`, hasWideMark };
-  return { encoding: /^(mm|x0|0x)/.test(shape) ? `UTF-16${order}` : "UTF-8", hasWideMark };
+const decode = (bytes: Uint8Array, fatal: boolean): string =>
+  new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal }).decode(bytes);
+
+/** Decodes a file that is only searched, such as a script. It never throws: invalid bytes become U+FFFD. */
+export const decodeText = (bytes: Uint8Array): string => decode(bytes, false);
+
+/** Decodes a file whose content is used. If it is not text, it throws `code` with the file's `name`, the line and the cause. */
+export function decodeFile(bytes: Uint8Array, name: string, code: ErrorCode): string {
+  const text = decodeText(bytes);
+  const notText = (at: number, cause: string): DekuperError => {
+    const line = text.slice(0, at).split(/\r\n?|\n/).length;
+    return new DekuperError(code, `${name}:${line}: ${cause}.`, {
+      details: { line },
+      hint: "Save the file with the encoding UTF-8.",
+    });
+  };
+  if (text.includes("\0"))
+    throw notText(
+      text.indexOf("\0"),
+      "this line has a NUL byte, so the file is binary, UTF-32, or UTF-16 without a byte order mark",
+    );
+  try {
+    return decode(bytes, true);
+  } catch {
+    throw notText(text.indexOf("\ufffd"), "this line is not text in UTF-8 or UTF-16");
+  }
 }
-
-/**
- * Decodes UTF-8, UTF-16 or UTF-32, and drops the byte order mark.
- * Invalid bytes become U+FFFD. With `fatal`, invalid UTF-8 or UTF-16 throws a `TypeError` instead.
- */
-export function decodeText(bytes: Uint8Array, { fatal = false } = {}): string {
-  const { encoding } = detectEncoding(bytes);
-  if (!encoding.startsWith("UTF-32")) return new TextDecoder(encoding, { fatal }).decode(bytes);
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const characters = Array.from({ length: bytes.length >> 2 }, (_, index) => {
-    const codePoint = view.getUint32(4 * index, encoding === "UTF-32LE");
-    return String.fromCodePoint(codePoint > 0x10ffff ? 0xfffd : codePoint);
-  });
-  return characters.join("").replace(/^\ufeff/, "");
-}
-
-export const decodeBlob = async (blob: Blob): Promise<string> =>
-  decodeText(new Uint8Array(await blob.arrayBuffer()));

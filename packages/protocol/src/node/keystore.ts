@@ -5,8 +5,9 @@ import * as Ox from "ox/Keystore";
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { privateKeyToAddress } from "viem/accounts";
 import { z } from "zod";
+import { tryParseJson } from "../base/canonical-json.ts";
 import { DekuperError } from "../base/errors.ts";
-import { decodeText } from "../base/text.ts";
+import { decodeFile } from "../base/text.ts";
 import { Secret } from "./secret.ts";
 
 const nativeScrypt = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);
@@ -105,14 +106,14 @@ export async function writeKeystore(path: string, keystore: Keystore): Promise<v
 
 /** Reads and decrypts a keystore file. */
 export async function readKeystore(path: string, password: Secret): Promise<Secret> {
-  let content: unknown;
-  try {
-    content = JSON.parse(await readFile(path).then(decodeText));
-  } catch (cause) {
-    // Omit the cause, because a JSON parse error would quote the file's content.
-    const code = (cause as NodeJS.ErrnoException).code ?? "not JSON";
-    throw new DekuperError("KEYSTORE_INVALID", `The keystore ${path} cannot be read: ${code}.`);
-  }
+  const unreadable = (why: string | undefined): DekuperError =>
+    new DekuperError("KEYSTORE_INVALID", `The keystore ${path} cannot be read: ${why}.`);
+  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+    throw unreadable(code);
+  });
+  // A JSON parse error would quote the file's content.
+  const content = tryParseJson(decodeFile(bytes, path, "KEYSTORE_INVALID"));
+  if (content === undefined) throw unreadable("not JSON");
   return decryptKeystore(content, password);
 }
 

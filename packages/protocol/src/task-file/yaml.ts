@@ -12,7 +12,7 @@ import { tryParseJson } from "../base/canonical-json.ts";
 import { resolveFieldPath } from "./fields.ts";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
 import { createYamlPathLookup, findInvalidYamlNode } from "./nodes.ts";
-import { type ParsedYaml, parseYaml } from "./parse.ts";
+import { parseYaml } from "./parse.ts";
 import { invalidTaskFileError, type TaskFileProblem, truncateToFirstLine } from "./problem.ts";
 import { quoteBareStrings } from "./texts.ts";
 
@@ -20,16 +20,13 @@ import { quoteBareStrings } from "./texts.ts";
 export interface YamlFile {
   readonly document: Document;
   readonly root: YAMLMap;
-  /** The source text, normalized to Unix line endings and indentation with spaces. */
+  /** The source text, with Unix line endings, and plain spaces for non-breaking ones. */
   readonly text: string;
   /** Returns the line of a field, or of its nearest existing parent. Do not modify `root` after calling it. */
   lineOf(keys: readonly PropertyKey[]): number;
   /** Returns the line number of a character offset. */
   lineAt(offset?: number): number;
 }
-
-/** Numbers of spaces that a tab may stand for. */
-const TAB_WIDTHS = [2, 4, 8];
 
 /** How to correct each of YAML's errors. */
 const expectedByErrorCode: Partial<Record<ErrorCode, string>> = {
@@ -40,25 +37,23 @@ const expectedByErrorCode: Partial<Record<ErrorCode, string>> = {
   MISSING_CHAR: "a closing quote or bracket",
   MULTILINE_IMPLICIT_KEY: "a field and its value, such as cpu: 4",
   RESOURCE_EXHAUSTION: "fewer levels of lists and maps",
-  TAB_AS_INDENT: "spaces instead of tabs at the beginning of a line",
   UNEXPECTED_TOKEN: "quotes around the whole text",
 };
 
-/** Reads YAML, and tolerates tabs, Windows line ends and missing quotes. */
+/** Reads YAML, and tolerates Windows line ends and missing quotes. */
 export function readYaml(text: string, fileName: string): YamlFile {
   if (text.length > MAX_TASK_FILE_BYTES || new TextEncoder().encode(text).length > MAX_TASK_FILE_BYTES)
     throw tooLargeError(fileName);
   const fail = (problem: TaskFileProblem): never => {
     throw invalidTaskFileError(fileName, [problem]);
   };
-  // Text from some editors and web pages contains a byte order mark and non-breaking spaces. Generated JSON,
+  // Text from some editors and web pages contains non-breaking spaces. Generated JSON,
   // such as a typed command's task, has them only in its values.
   const isJson = text.startsWith("{") && tryParseJson(text) !== undefined;
   const tidy = text
-    .replace(/^\ufeff/, "")
     .replace(/\r\n?/g, "\n")
     .replace(/^[ \t\u00a0]+|:\u00a0+/gm, (spaces) => (isJson ? spaces : spaces.replaceAll("\u00a0", " ")));
-  const { documents, lines, error, spaced } = parseToleratingTabs(tidy, fail);
+  const { documents, lines, error } = parseYaml(quoteBareStrings(tidy, fail));
   const lineAt = (offset = 0) => lines.linePos(offset).line;
   if (error !== undefined) return fail(yamlErrorToProblem(error, lineAt(error.pos[0]), tidy.split("\n")));
   const [document, ...others] = documents.filter(({ contents }) => !isNullNode(contents));
@@ -85,7 +80,7 @@ export function readYaml(text: string, fileName: string): YamlFile {
   return {
     document,
     root,
-    text: spaced,
+    text: tidy,
     lineAt,
     lineOf: (keys) => {
       nodeAt ??= createYamlPathLookup(root);
@@ -104,21 +99,6 @@ export const isJobGroupHeader = (root: unknown): boolean =>
 
 const isNullNode = (node: unknown) => node === null || (isScalar(node) && node.value === null);
 
-/** Reads the text as it is, or else with spaces for the tabs that indent its lines. */
-function parseToleratingTabs(
-  text: string,
-  fail: (problem: TaskFileProblem) => never,
-): ParsedYaml & { readonly spaced: string } {
-  const reading = { ...parseYaml(quoteBareStrings(text, fail)), spaced: text };
-  if (reading.error === undefined || !/^ *\t/m.test(text)) return reading;
-  for (const width of TAB_WIDTHS) {
-    const spaced = text.replace(/^[ \t]+/gm, (spaces) => spaces.replaceAll("\t", " ".repeat(width)));
-    const other = parseYaml(quoteBareStrings(spaced, fail));
-    if (other.error === undefined) return { ...other, spaced };
-  }
-  return reading;
-}
-
 function yamlErrorToProblem(
   { code, message }: YAMLParseError,
   found: number,
@@ -131,10 +111,19 @@ function yamlErrorToProblem(
   const line = opening >= 0 ? opening + 1 : found;
   const text = lines[line - 1] ?? "";
   const isBelowBlock = /[|>][-+]?\s*$/.test(lines[line - 2] ?? "") && /^\S/.test(text);
+  const got = quoteRedactedLine(lines, line);
+  // A tab also causes errors with other codes, such as in the first line of a block.
+  if (code === "TAB_AS_INDENT" || /^ *\t/.test(text))
+    return {
+      line,
+      field: "",
+      got: `a tab before ${got}`,
+      expected: "spaces, because YAML forbids indenting with tabs",
+    };
   return {
     line,
     field: "",
-    got: quoteRedactedLine(lines, line),
+    got,
     expected: isBelowBlock
       ? "spaces before each line of the text"
       : ((isUnclosed ? expectedByErrorCode.MISSING_CHAR : expectedByErrorCode[code]) ?? "valid YAML"),

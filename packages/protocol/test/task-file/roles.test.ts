@@ -100,13 +100,8 @@ for (const [title, lines] of Object.entries({
 }))
   test(`a role is read as leniently as the top level: ${title}`, () => {
     const { name: _, resources, ...plain } = parseTaskFile(lines, "task.yaml", "task", { duration: "1h" });
-    for (const text of [
-      withRole(lines),
-      withRole(lines).replace(/^ {4}/gm, "\t\t").replace(/^ {2}/gm, "\t"),
-    ]) {
-      const { name: __, ...role } = fileOfRole(parseTaskFile(text), "b");
-      assert.deepEqual(role, { ...plain, resources });
-    }
+    const { name: __, ...role } = fileOfRole(parseTaskFile(withRole(lines)), "b");
+    assert.deepEqual(role, { ...plain, resources });
   });
 
 test("roles can share fields through YAML's anchors", () => {

@@ -226,15 +226,33 @@ describe("task.yaml as people write it", () => {
       assert.deepEqual(environmentOf(taken(`name: x\nenv: ${env}`), own), own);
   });
 
-  it("takes tabs, Windows line ends, a byte order mark, and fields without a space", () => {
+  it("takes Windows line ends, non-breaking spaces, and fields without a space", () => {
     for (const text of [
-      good.replaceAll("  ", "\t"),
       good.replaceAll("\n", "\r\n"),
       `\ufeff---\n${good}---\n`,
       good.replace("cpu: 1", "cpu:1").replace("name: ", "name:"),
       good.replaceAll("  ", "\u00a0\u00a0"),
     ])
       assert.deepEqual(parseTaskFile(text), parseTaskFile(good), JSON.stringify(text));
+  });
+
+  it("names a tab that indents a line, and takes one inside a command", () => {
+    for (const [text, line] of [
+      ["name: x\nresources:\n\tcpu: 1\n", 3],
+      ["resources:\n  cpu: 1\n\tmemory: 1Gi\n", 3],
+      ["resources:\n  cpu: 1\n  \tmemory: 1Gi\n", 3],
+      ["inputs:\n\t- data\n", 2],
+      ["env:\n\tA: secret\n", 2],
+      ["command: |\n\techo a\n\techo b\n", 2],
+      ["command: |\n  echo a\n\techo b\n", 3],
+      ["name: x\r\nroles:\r\n\tlead:\r\n\t\tcommand: ls\r\n", 3],
+    ] as const)
+      assert.throws(
+        () => parseTaskFile(text),
+        { message: new RegExp(`^task.yaml:${line}: got a tab before (?!.*secret).*expected spaces`) },
+        JSON.stringify(text),
+      );
+    assert.match(`${taken("name: x\ncommand: |\n  cat <<-END\n  \tEND\n").command}`, /\n\tEND/);
   });
 
   it("takes fields under the names that other tools give them, wherever they stand", () => {

@@ -34,6 +34,8 @@ describe("a table", () => {
     "Excel's Unicode text": [file("a.txt", Buffer.from(`\ufeff${table("\t")}`, "utf16le"))],
     "a byte order mark and CRLF": [file("A.CSV", `\ufeff${clean.replaceAll("\n", "\r\n")}`)],
     "a named encoding": [file("a.csv", western), { encoding: "windows-1252" }],
+    "big-endian UTF-16": [file("a.csv", Buffer.from(`\ufeff${clean}`, "utf16le").swap16())],
+    "named UTF-16 without a mark": [file("a.csv", Buffer.from(clean, "utf16le")), { encoding: "utf-16le" }],
     "another letter case": [file("a.csv", table(",", ["TEXT", " Label "]))],
     "a title and empty rows": [
       file("a.csv", `Text,\nExported,today\n\n${clean.replace("row 3", ",\n\nrow 3")}`),
@@ -126,6 +128,8 @@ describe("a table", () => {
   it("is refused with the cause if it cannot be read", async () => {
     for (const [source, message] of [
       [file("a.csv", western), /Line 4 is not text in the encoding UTF-8/],
+      [file("a.csv", Buffer.from("text,label\na,b", "utf16le")), /Line 1 has a NUL byte/],
+      [file("a.txt", Buffer.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0)), /Line 1 has a NUL byte/],
       [
         file("a.csv", `Title\n${table(";", ["text", "Te\x1bam"])}`),
         /unclear which columns.* "text", "Te\?am"/,

@@ -1,5 +1,5 @@
 import { normalizePath } from "@dekuper/project/files";
-import { DekuperError, decodeBlob, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, decodeFile, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
@@ -57,7 +57,7 @@ export async function loadPickedTask(from: {
   const textOf = async (name: string): Promise<string> => {
     const picked = files.find(({ path }) => path === normalizePath(name));
     if (picked === undefined) throw notPickedError("envFile", name);
-    return decodeBlob(picked.blob);
+    return decodeFile(new Uint8Array(await picked.blob.arrayBuffer()), name, "TASK_FILE_INVALID");
   };
   const envFiles = await parseEnvFiles(file, textOf, env);
   const whole = { ...file, env: variablesOf(file, env, envFiles) };

@@ -35,7 +35,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
  * python-dotenv cannot read, and skips.
  */
 export function readDotenv(file: string): Statement[] {
-  const text = file.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+  const text = file.replace(/\r\n?/g, "\n");
   let at = 0;
   let line = 1;
   const moveTo = (end: number) => {

@@ -1,6 +1,6 @@
 /** Ignore rules in .gitignore syntax, which decide which project files are excluded from the upload. */
 
-import { DekuperError, decodeText, msg, subject } from "@dekuper/protocol";
+import { DekuperError, decodeFile, decodeText, msg, subject } from "@dekuper/protocol";
 import ignore, { type Ignore } from "ignore";
 import { folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 
@@ -35,7 +35,7 @@ export class IgnoreFileStack {
     this.layers = layers;
   }
 
-  /** Adds the rules of a file, if it exists. Throws `PATH_INVALID` if it cannot be read. */
+  /** Adds the rules of a file, if it exists. Throws `PATH_INVALID` if it cannot be read as text. */
   async withFile(path: string, base: string): Promise<IgnoreFileStack> {
     const bytes = await this.fs.read(path).catch((cause: unknown) => {
       throw new DekuperError("PATH_INVALID", msg`${subject("inputs")}the rules in ${path} cannot be read.`, {
@@ -45,7 +45,9 @@ export class IgnoreFileStack {
       });
     });
     if (!bytes?.length) return this;
-    return this.of([...this.layers, this.layer(base, this.linesOf(decodeText(bytes).normalize()))]);
+    // For git too, a rule in another encoding matches nothing. In any other file, it would upload what it should exclude.
+    const text = this.name === ".gitignore" ? decodeText(bytes) : decodeFile(bytes, path, "PATH_INVALID");
+    return this.of([...this.layers, this.layer(base, this.linesOf(text.normalize()))]);
   }
 
   /** Returns the rules for a subfolder's entries. A rule that names the subfolder itself does not hide them. */

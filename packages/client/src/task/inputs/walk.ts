@@ -254,7 +254,8 @@ class InputWalker {
     }
     const names = [linkName ?? [], basename(absolute)].flat().filter((name) => mayHoldKey(name, info.size));
     if (!info.isFile() || names.length === 0) return false;
-    const text = await this.readText(absolute, info);
+    // A key is ASCII, so without the NULs it shows in any wide encoding.
+    const text = (await this.readText(absolute, info)).replaceAll("\0", "");
     return names.some((name) => holdsKey(name, text));
   }
 

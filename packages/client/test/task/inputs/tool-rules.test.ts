@@ -46,6 +46,15 @@ describe("the files of a SkyPilot task", () => {
       assert.equal((await sent(task, repository({ ".skyignore": bytes }, "a b donne\u0301es/c"))).paths, "b");
   });
 
+  it("are not chosen by rules that are not text, unless git ignores those too", async () => {
+    const rules = Buffer.from("a\ndonn\u00e9es\n", "latin1");
+    await assert.rejects(
+      sent(task, repository({ ".skyignore": rules }, "a b")),
+      /\.skyignore:2: .* not text/,
+    );
+    assert.equal((await sent(task, repository({ ".gitignore": rules }, "a b"))).paths, "b");
+  });
+
   it("follow git in named folders, unless it ignores all of one", async () => {
     const folder = repository({ ".gitignore": "*.csv\ndata/\n" }, "src/a.py src/private.csv data/set.csv");
     const { paths, warnings } = await sent("run: ls\nworkdir: src\nfile_mounts: { set: data }", folder);

@@ -105,8 +105,7 @@ async function lockRecipe(
   hasRequirements: boolean,
   warnings: TaskWarning[],
 ): Promise<InstallRecipe | undefined> {
-  const lockAt = async (path: string) =>
-    parseTomlOrWarn((await readText(wishes.files, path))?.text, path, warnings);
+  const lockAt = async (path: string) => parseTomlOrWarn(await readText(wishes.files, path), path, warnings);
   const poetry = await lockAt(joinPaths(project.folder, "poetry.lock"));
   if (poetry && wishes.callsOf("poetry").length > 0) return poetryRecipe(wishes, project, poetry);
   for (const folder of folderAndAncestors(project.folder)) {

@@ -32,7 +32,7 @@ export async function readCondaFile(
   file: string,
   warnings: TaskWarning[],
 ): Promise<CondaFile | undefined> {
-  const { text = "" } = (await readText(files, file)) ?? {};
+  const text = (await readText(files, file)) ?? "";
   const reader = new RequirementReader(files, folderOf(file));
   const own = { file, pip: reader.list };
   if (file.endsWith(".txt")) {

@@ -3,7 +3,7 @@ import { joinPaths } from "../../base/paths.ts";
 import type { ProjectFiles } from "../../base/project-files.ts";
 import { type PackageUrl, packageUrlsIn } from "./addresses.ts";
 import { chooseExtras, type PackageUsage } from "./requests.ts";
-import { parseToml, readText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
+import { parseToml, readText, scanText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
 import { normalizePackageName, type Requirement, requirementsIn, versionBounds } from "./versions.ts";
 
 /** The dependencies declared in the metadata of a project or a script. */
@@ -35,7 +35,7 @@ export async function readInlineMetadata(
   file: string,
   warnings: TaskWarning[],
 ): Promise<DeclaredDependencies | undefined> {
-  const block = INLINE_METADATA.exec((await readText(files, file))?.text ?? "")?.[1];
+  const block = INLINE_METADATA.exec((await scanText(files, file)) ?? "")?.[1];
   const table = parseTomlOrWarn(block?.replace(/^# ?/gm, ""), `the metadata of ${file}`, warnings);
   if (table?.dependencies === undefined) return undefined;
   return {
@@ -51,12 +51,11 @@ export async function readPythonProject(
   folder: string,
   warnings: TaskWarning[],
 ): Promise<PythonProject | undefined> {
-  const [toml, script, config] = await Promise.all(
-    ["pyproject.toml", "setup.py", "setup.cfg"].map(
-      async (name) => (await readText(wishes.files, joinPaths(folder, name)))?.text,
-    ),
-  );
   const file = joinPaths(folder, "pyproject.toml");
+  const [toml, script, config] = await Promise.all([
+    readText(wishes.files, file),
+    ...["setup.py", "setup.cfg"].map((name) => scanText(wishes.files, joinPaths(folder, name))),
+  ]);
   const pyproject = parseTomlOrWarn(toml, file, warnings) ?? {};
   const hasScript = isSetupScript(script ?? "");
   const hasConfig = toml !== undefined && /^\[metadata\]/m.test(config ?? "");

@@ -16,7 +16,7 @@ import { isBuiltWithTorch } from "./pip-recipe.ts";
 import { flagIf, type InstallRecipe, optionFor } from "./recipe.ts";
 import { type PackageRequests, requestedRequirements, requireExtras } from "./requested-packages.ts";
 import { detectPackageUsage, type PackageUsage } from "./requests.ts";
-import { readText } from "./text.ts";
+import { scanText } from "./text.ts";
 import { requiredCudaVersion, torchPinOf, torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
 import { requirementsIn } from "./versions.ts";
@@ -63,14 +63,14 @@ export async function planInstallation(
   recipeFor?: (usage: PackageUsage) => Promise<InstallRecipe>,
 ): Promise<Installation> {
   const { files, script, extra, gpus } = search;
-  const own = script === undefined ? undefined : await readText(files, script);
+  const own = script === undefined ? undefined : await scanText(files, script);
   const added = await requestedRequirements(files, search.folder ?? "", search.requested?.with ?? []);
   // `--with '.[a]'` is how pip names an extra of the project.
   const ownExtras = added.flatMap((line) => /^\.\/\[(.*)\]$/.exec(line)?.[1] ?? []);
   const extras = [...(search.requested?.extra ?? []), ...ownExtras].flatMap((names) => names.split(/, */));
   const wishes = detectPackageUsage(
     { ...search, extras },
-    search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []),
+    search.sources ?? (own ? [{ path: script ?? "", text: own }] : []),
   );
   const warnings: TaskWarning[] = [];
   const chosen = await (recipeFor?.(wishes) ?? chooseRecipe(wishes, search, warnings));

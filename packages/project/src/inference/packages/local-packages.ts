@@ -20,7 +20,7 @@ import {
 } from "./local-paths.ts";
 import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
-import { parseToml, readText, stringsOf, tableOf, tablesOf, valueAt } from "./text.ts";
+import { parseToml, scanText, stringsOf, tableOf, tablesOf, valueAt } from "./text.ts";
 import { normalizePackageName, requirementsIn } from "./versions.ts";
 
 interface LocalPackages {
@@ -51,9 +51,7 @@ export async function modulesIn(files: ProjectFiles, folder: string): Promise<st
 export async function packageNameAt(files: ProjectFiles, path: string): Promise<string | undefined> {
   if (ARCHIVE.test(path)) return normalizePackageName(baseNameOf(path).replace(/-\d.*|\.tar\.gz|\.zip/, ""));
   const [toml = "", config = "", script = ""] = await Promise.all(
-    ["pyproject.toml", "setup.cfg", "setup.py"].map(
-      async (name) => (await readText(files, joinPaths(path, name)))?.text,
-    ),
+    ["pyproject.toml", "setup.cfg", "setup.py"].map((name) => scanText(files, joinPaths(path, name))),
   );
   const name =
     ["project.name", "tool.poetry.name"].flatMap((key) => stringsOf(valueAt(parseToml(toml), key)))[0] ??
@@ -98,7 +96,7 @@ async function pathSourcesOf(
 async function workspaceMembersAround(files: ProjectFiles, folder: string): Promise<string[]> {
   const members: string[] = [];
   for (const root of folderAndAncestors(folder)) {
-    const pyproject = parseToml((await readText(files, joinPaths(root, "pyproject.toml")))?.text ?? "");
+    const pyproject = parseToml((await scanText(files, joinPaths(root, "pyproject.toml"))) ?? "");
     for (const pattern of stringsOf(valueAt(pyproject, "tool.uv.workspace.members"))) {
       const parent = folderOf(joinPaths(root, pattern));
       const names = pattern.includes("*") ? await files.list(parent) : [baseNameOf(pattern)];

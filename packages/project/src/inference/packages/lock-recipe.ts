@@ -13,7 +13,7 @@ import {
   unlistedTorchOptions,
 } from "./recipe.ts";
 import { optionValuesIn, type PackageUsage } from "./requests.ts";
-import { readText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
+import { scanText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
 import { isTorch, requiredCudaVersion } from "./torch.ts";
 import { normalizePackageName } from "./versions.ts";
 
@@ -106,7 +106,7 @@ async function syncRecipe(
   const { file, folder, requirements, addresses } = sync;
   const [, chosen] =
     /^\s*(?:cpython[-@])?(3\.\d+)/m.exec(
-      (await readText(files, joinPaths(folder, ".python-version")))?.text ?? "",
+      (await scanText(files, joinPaths(folder, ".python-version"))) ?? "",
     ) ?? [];
   const python =
     chosen === undefined

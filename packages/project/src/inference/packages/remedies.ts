@@ -11,7 +11,7 @@ import { modulesIn, packageNameAt } from "./local-packages.ts";
 import { isPackageFolder } from "./local-paths.ts";
 import { extrasOf } from "./requested-packages.ts";
 import { detectPackageUsage } from "./requests.ts";
-import { parseToml, readText, stringsOf, tableOf, tablesOf, valueAt } from "./text.ts";
+import { parseToml, scanText, stringsOf, tableOf, tablesOf, valueAt } from "./text.ts";
 import { normalizePackageName } from "./versions.ts";
 
 export interface PackageRemedy {
@@ -144,11 +144,11 @@ async function extraWith(
   const { files, folder = "" } = from;
   const wanted = names.map(normalizePackageName);
   for (const one of folderAndAncestors(folder)) {
-    const project = await readPythonProject(detectPackageUsage({ files, gpus: 0, command: "" }, []), one, []);
+    const usage = detectPackageUsage({ files, gpus: 0, command: "" }, []);
+    // A file that is not text has no extra to suggest, and must not hide the run's own failure.
+    const project = await readPythonProject(usage, one, []).catch(() => undefined);
     if (project === undefined) continue;
-    const literal = project.isDynamic
-      ? literalExtrasIn((await readText(files, project.file))?.text ?? "")
-      : [];
+    const literal = project.isDynamic ? literalExtrasIn((await scanText(files, project.file)) ?? "") : [];
     const [smallest] = [...extrasOf(project), ...literal]
       .filter(([, packages]) => packages.some((name) => wanted.includes(name)))
       .sort((a, b) => a[1].length - b[1].length);
@@ -169,7 +169,7 @@ async function lockedPackageNamed(
   for (const path of folderAndAncestors(folder).flatMap((one) =>
     LOCK_FILES.map((file) => joinPaths(one, file)),
   )) {
-    const lock = tableOf(parseToml((await readText(files, path))?.text ?? ""));
+    const lock = tableOf(parseToml((await scanText(files, path)) ?? ""));
     const locked = tablesOf(lock.package).find((one) => one.name === name);
     if (locked === undefined) continue;
     const [registry = ""] = stringsOf(valueAt(locked, "source.registry"));

@@ -104,7 +104,7 @@ export class RequirementReader {
     if (found === undefined) return false;
     this.list.paths.push(path);
     this.read.add(path);
-    const text = found.text.replace(INVISIBLE_CHARACTERS, "");
+    const text = found.replace(INVISIBLE_CHARACTERS, "");
     const lines = text
       .replace(/(^|\s)#.*/g, "")
       .replaceAll("\\\n", " ")

@@ -1,4 +1,4 @@
-import { decodeText, detectEncoding } from "@dekuper/protocol";
+import { decodeFile, decodeText } from "@dekuper/protocol";
 import { parse } from "smol-toml";
 import { joinPaths, normalizePath } from "../../base/paths.ts";
 import type { ProjectFiles } from "../../base/project-files.ts";
@@ -6,23 +6,18 @@ import type { ProjectFiles } from "../../base/project-files.ts";
 /** Lock files of large projects reach a few MB. */
 const MAX_BYTES = 16 * 2 ** 20;
 
-/** A file's decoded text, with line endings normalized to LF. */
-export interface DecodedFile {
-  readonly text: string;
-}
+const withUnixLineEnds = (text: string): string => text.replace(/\r\n?/g, "\n");
 
-/** Decodes a package file. Invalid UTF-8 is treated as Latin-1. */
-export function decodePackageFile(bytes: Uint8Array): DecodedFile {
-  const { encoding } = detectEncoding(bytes);
-  const decoded = decodeText(bytes);
-  const isLatin1 = encoding === "UTF-8" && decoded.includes("\ufffd");
-  const text = isLatin1 ? new TextDecoder("latin1").decode(bytes) : decoded;
-  return { text: text.replace(/\r\n?/g, "\n") };
-}
-
-export async function readText(files: ProjectFiles, path: string): Promise<DecodedFile | undefined> {
+/** Reads a file whose content is used. Returns undefined if there is none, and throws `PATH_INVALID` if it is not text. */
+export async function readText(files: ProjectFiles, path: string): Promise<string | undefined> {
   const bytes = await files.read(path, MAX_BYTES);
-  return bytes && decodePackageFile(bytes);
+  return bytes && withUnixLineEnds(decodeFile(bytes, path, "PATH_INVALID"));
+}
+
+/** Reads a file that is only searched for hints, so that its encoding cannot block a launch. */
+export async function scanText(files: ProjectFiles, path: string): Promise<string | undefined> {
+  const bytes = await files.read(path, MAX_BYTES);
+  return bytes && withUnixLineEnds(decodeText(bytes));
 }
 
 /** Resolves a path relative to `folder`. Returns undefined if the result is outside the project. */

@@ -3,7 +3,7 @@
 import { distributionOf, isStdlibModule } from "./import-names.ts";
 import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
-import { readText } from "./text.ts";
+import { scanText } from "./text.ts";
 import { normalizePackageName } from "./versions.ts";
 
 /** Modules that every PyTorch image has, plus `dekuper`, which every pod has. */
@@ -19,9 +19,7 @@ export async function unlistedImports(
   own: ReadonlySet<string>,
 ): Promise<Pick<InstallRecipe, "names" | "options">> {
   if (recipe.isLocked || recipe.isOffline) return { names: [], options: [] };
-  const texts = await Promise.all(
-    recipe.paths.map(async (path) => (await readText(files, path))?.text ?? ""),
-  );
+  const texts = await Promise.all(recipe.paths.map(async (path) => (await scanText(files, path)) ?? ""));
   const listed = new Set(
     texts
       .join("\n")

@@ -1,10 +1,11 @@
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol";
 import { folderAndAncestors, folderOf, joinPaths } from "../../base/paths.ts";
 import { isShellSource } from "../../command/script-search.ts";
 import { readReferencedScripts } from "../../command/sources.ts";
 import { isSetupScript } from "./declaration.ts";
 import { isRequirementsFile } from "./requirement-files.ts";
-import { decodePackageFile, resolveInProject } from "./text.ts";
+import { resolveInProject } from "./text.ts";
 
 const PACKAGE_FILE_NAME =
   /(^|\/)(pyproject\.toml|setup\.(py|cfg)|(uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|pixi\.toml|(environment|conda)([-_.][^/]*)?\.ya?ml)$/;
@@ -73,7 +74,7 @@ export async function unusedPackageFilesOf(
 const withoutComments = (text: string): string => text.replace(/(^|\s)#.*/g, "$1");
 
 const readFileHead = async (file: SourceFile): Promise<string> =>
-  decodePackageFile(await file.read(0, Math.min(file.size, SEARCHED_BYTES))).text;
+  decodeText(await file.read(0, Math.min(file.size, SEARCHED_BYTES)));
 
 /** Treats every word in a text as a path, and resolves it against each of the folders. */
 function pathsIn(text: string, folders: readonly string[]): string[] {

@@ -3,43 +3,40 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { unless } from "../../../../../test/lib/needs.ts";
+import { NOT_TEXT, SAVED_BY_EDITORS } from "../../../../protocol/test/encodings.ts";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { allowsVersion } from "../../../src/inference/packages/versions.ts";
-import { type Files, install, required, SETUP } from "../../package-projects.ts";
+import { type Files, install, PROJECT, required, SETUP } from "../../package-projects.ts";
 
 /** Returns the lines that the installer reads from a project's requirements. */
 async function repaired(files: Files): Promise<string[]> {
   const code =
     'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")';
   const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../python/installer") };
-  return execFileSync("python3", ["-Bc", code], { cwd: scratchFolder(files), env, encoding: "utf8" })
+  return execFileSync("python3", ["-Bc", code], {
+    cwd: scratchFolder(files),
+    env,
+    encoding: "utf8",
+    stdio: "pipe",
+  })
     .trimEnd()
     .split("\n");
 }
 
 describe("requirements that pip would refuse", { skip: unless("python") }, () => {
   const TEXT = "# für\nnumpy\ntorch==2.4.0\n";
-  const utf16 = (text: string) => Buffer.from(text, "utf16le");
-  const utf32 = (text: string) => Buffer.from(Uint32Array.from(text, (one) => one.charCodeAt(0)).buffer);
 
-  it("mean the same in any encoding", async () => {
-    for (const bytes of [
-      utf16(`\ufeff${TEXT}`),
-      utf16(`\ufeff${TEXT}`).swap16(),
-      `\ufeff${TEXT}`,
-      TEXT.replaceAll("\n", "\r"),
-    ])
-      assert.deepEqual(await required(bytes), await required(TEXT));
-    const others = [
-      utf16(TEXT),
-      utf16(TEXT).swap16(),
-      utf32(`\ufeff${TEXT}`),
-      utf32(TEXT).swap32(),
-      Buffer.from(TEXT.replaceAll("\n", "\r"), "latin1"),
-    ];
-    for (const bytes of others) {
-      assert.deepEqual(await repaired({ "requirements.txt": bytes }), ["numpy", "torch==2.4.0"]);
-      assert.equal((await required(bytes)).cuda, "12.1");
+  it("mean the same however an editor saves them", async () => {
+    for (const save of [...Object.values(SAVED_BY_EDITORS), (text: string) => text.replaceAll("\n", "\r")]) {
+      assert.deepEqual(await required(save(TEXT)), await required(TEXT));
+      assert.deepEqual(await repaired({ "requirements.txt": save(TEXT) }), ["numpy", "torch==2.4.0"]);
+    }
+  });
+
+  it("are refused here and in the pod, with the line and the cause, if they are not text", async () => {
+    for (const { save, problem } of Object.values(NOT_TEXT)) {
+      await assert.rejects(required(save(TEXT)), problem("requirements.txt"));
+      await assert.rejects(repaired({ "requirements.txt": save(TEXT) }), problem("requirements.txt"));
     }
   });
 
@@ -82,4 +79,21 @@ it("does not allow a version that != excludes", () => {
     ranges.map((range) => allowsVersion(range, "2.6.0")),
     [false, false, true, true],
   );
+});
+
+it("pyproject.toml must be text, but a script that is only searched may be in any encoding", async () => {
+  for (const save of Object.values(SAVED_BY_EDITORS))
+    assert.deepEqual(
+      await install({ "pyproject.toml": save(PROJECT) }),
+      await install({ "pyproject.toml": PROJECT }),
+    );
+  for (const { save, problem } of Object.values(NOT_TEXT)) {
+    await assert.rejects(install({ "pyproject.toml": save(PROJECT) }), problem("pyproject.toml"));
+    const scripts = {
+      "train.py": save("import a\n"),
+      "setup.py": save(SETUP),
+      "setup.cfg": save("[flake8]\n"),
+    };
+    assert.match((await install({ ...scripts, "requirements.txt": "a" })).setup, /requirements\.txt/);
+  }
 });

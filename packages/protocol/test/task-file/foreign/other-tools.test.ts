@@ -57,12 +57,11 @@ file_mounts: { "in-$SET": ./$SET/$OTHER }\nresources: { image_id: "docker:app:$T
     assert.deepEqual(env, ["A=True", "B=true", "C=False", "TOKEN"]);
   });
 
-  it("may have the line ends, tabs and spaces that our own files may have", () => {
+  it("may have the line ends and spaces that our own files may have", () => {
     const text = "resources:\n  cpus: 3\nrun: |\n  a\n  b\n";
     for (const [from, to] of [
       ["\n", "\r"],
       ["\n", "\r\n"],
-      ["  ", "\t"],
       [" ", "\u00a0"],
     ] as const)
       assert.deepEqual(read(text.replaceAll(from, to)), read(text), JSON.stringify(to));

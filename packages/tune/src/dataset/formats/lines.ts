@@ -1,5 +1,6 @@
 /** Decodes a stream into text and lines, in bounded memory. Bytes that the encoding does not allow are an error, never replaced. */
-import { detectEncoding, msg, onCommandLine } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "viem";
 import { dataError, quoted } from "../problems.ts";
 
@@ -60,7 +61,7 @@ function decoderFor(start: Uint8Array, wanted: string | undefined): InstanceType
   if (other !== undefined) throw dataError("format", `The file is ${other[1]}.`, other[2]);
   if (String.fromCharCode(...start.subarray(257, 263)).match(/^ustar[\0 ]/))
     throw dataError("format", "The file is a tar archive.", "Unpack it first.");
-  const encoding = wanted ?? detectEncoding(start).encoding;
+  const encoding = wanted ?? getBOMEncoding(start) ?? "utf-8";
   try {
     return new TextDecoder(encoding, { fatal: true });
   } catch {
@@ -90,6 +91,13 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
         msg`Save the file as UTF-8, or name its encoding.${onCommandLine(" For Excel in Western languages: --encoding windows-1252")}`,
       );
     }
+    // A NUL further down spoils only its own row.
+    if (isFirst && /^[^\n]*\n?\0/.test(text))
+      throw dataError(
+        "encoding",
+        "Line 1 has a NUL byte, so the file is binary, UTF-32, or UTF-16 without a byte order mark.",
+        msg`Save the file as UTF-8, or name its encoding.${onCommandLine(" For example: --encoding utf-16le")}`,
+      );
     // The next chunk may complete a line ending.
     open = (!isLast && /\r+$/.exec(text.slice(-2))?.[0]) || "";
     text = text.slice(0, text.length - open.length);
