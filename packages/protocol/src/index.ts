@@ -34,7 +34,9 @@ export {
   subject,
   withoutSubject,
 } from "./base/message.ts";
-export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
+export { NAT64_RANGE, toNat64Range, withoutNat64 } from "./base/nat64.ts";
+export { shellQuoted, singleQuoted } from "./base/shell-quote.ts";
+export { decodeFile, decodeText } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {
   AMOUNT,
@@ -305,6 +307,7 @@ export {
   parseTag,
   type RegistryLogin,
 } from "./task/image.ts";
+export { type CounterKind, type CounterToken, tokenizeLogLine } from "./task/log-counters.ts";
 export { METRICS_FILE, type MetricPoint, readMetrics } from "./task/metrics.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export type { RemoteInput } from "./task/remote-inputs.ts";

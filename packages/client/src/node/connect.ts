@@ -7,7 +7,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { currentNetwork, DekuperError, decodeText, type Network, type TaskFile } from "@dekuper/protocol";
+import { currentNetwork, DekuperError, decodeFile, type Network, type TaskFile } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
@@ -174,15 +174,16 @@ const hasSameKeysAndNetwork = (
   );
 
 function readConfigFile(path: string, kind: "network" | "key"): Promise<string> {
-  return readFile(path)
-    .then(decodeText)
-    .catch(({ code }: NodeJS.ErrnoException) => {
+  return readFile(path).then(
+    (bytes) => decodeFile(bytes, path, "CONFIG_INVALID"),
+    ({ code }: NodeJS.ErrnoException) => {
       // The caller may have passed the key itself instead of a path, so never print that value.
       const place = kind === "key" ? "" : ` ${resolve(path)}`;
       throw new DekuperError("CONFIG_INVALID", `The ${kind} file${place} cannot be read: ${code}.`, {
         hint: `Give \`connect\` its path as \`${kind}\`.`,
       });
-    });
+    },
+  );
 }
 
 /**
