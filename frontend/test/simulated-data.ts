@@ -73,20 +73,17 @@ export async function sealFolders(
 
 const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);
 
-/** Seals what a worker has written to /output and its working folder. `marksWork`: it records which is which. */
+/** Seals what a worker has written to /output and its working folder. */
 async function storeOutput(
   worker: SimulatedWorker | undefined,
   store: PartStore,
-  { maxBytes, marksWork }: { readonly maxBytes: number; readonly marksWork: boolean },
+  { maxBytes }: { readonly maxBytes: number },
 ) {
   if (worker === undefined) return null;
   const [output, input] = await Promise.all([listed(worker.output), listed(worker.input)]);
   const taken = new Set(output.files.map(({ path }) => path));
   const written = input.files.filter(({ path, mtime }) => mtime > 0 && !taken.has(path));
-  const all = [
-    ...output.files,
-    ...written.map((file) => (marksWork ? { ...file, work: true as const } : file)),
-  ];
+  const all = [...output.files, ...written.map((file) => ({ ...file, work: true as const }))];
   let room = maxBytes;
   const files = all
     .toSorted((one, other) => one.size - other.size)

@@ -3,7 +3,6 @@ import {
   KEPT_FETCHED_SECONDS,
   KEPT_SECONDS,
   type LeaseRef,
-  nodeTooOld,
   type RunStatus,
   type Usage,
   type WorkerStats,
@@ -59,24 +58,19 @@ export function deletionOf({
     : {};
 }
 
-/** `isForgetful`: it knows neither notes nor usage, as in release 0.2.0. `asked` counts the questions for notes. */
+/** `asked` counts the questions for notes. */
 export function historyAnswers(
   find: (lease: LeaseRef, caller: Caller) => Remembered,
-  isForgetful: boolean,
   asked: { notes: number },
 ): Pick<RequestHandlers, "spec" | "note" | "usage" | "stats" | "kept"> {
-  const remembered = (lease: LeaseRef, caller: Caller): Remembered => {
-    if (isForgetful) throw nodeTooOld("answer this");
-    return find(lease, caller);
-  };
   return {
     spec: async (lease, caller) => ({ digests: [find(lease, caller).spec ?? []].flat() }),
     note: async (lease, caller) => {
       asked.notes++;
-      const { note } = remembered(lease, caller);
+      const { note } = find(lease, caller);
       return note === undefined ? {} : { note };
     },
-    usage: async (lease, caller) => remembered(lease, caller).usage ?? { samples: [] },
+    usage: async (lease, caller) => find(lease, caller).usage ?? { samples: [] },
     stats: async (lease, caller) => statsOf(find(lease, caller)),
     kept: async ({ checkpoint, ...ref }, caller) => {
       const lease = find(ref, caller);

@@ -7,7 +7,6 @@ import {
   type Digest,
   type DirectoryNode,
   decodeSpec,
-  FEATURES,
   HEARTBEAT_INTERVAL_MS,
   type NodeOffer,
   type Order,
@@ -63,10 +62,7 @@ export async function startSimulatedNode(
   {
     ignoresStops,
     isBroken = false,
-    isReleased = false,
-    isForgetful = isReleased,
     slots = 64,
-    isBusyFor,
     health,
     mayStart,
     queue = { refused: { reason: "no-queue" } },
@@ -92,7 +88,7 @@ export async function startSimulatedNode(
     const log = await logStore.size({ taskId, index: lease.index, rank: 0 });
     return {
       ...lease.status,
-      ...(!isForgetful && deletionOf(lease)),
+      ...deletionOf(lease),
       ...(log?.writtenAt === undefined ? {} : { lastLogAt: log.writtenAt }),
     };
   };
@@ -110,13 +106,12 @@ export async function startSimulatedNode(
       const { interruptible } = offer;
       if (interruptible && !acceptsInterruption) return { refused: { reason: "interruptible" } };
       const busy = [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase));
-      if (busy.length >= slots || isBusyFor?.(envelope)) return { refused: { reason: "busy" } };
+      if (busy.length >= slots) return { refused: { reason: "busy" } };
       return {
         workers,
         ratePerHour: rateOf(rates, resources, workers),
         hasImage: true,
         ...(interruptible && { interruptible }),
-        ...(!isReleased && { features: [...FEATURES] }),
       };
     },
     prepare: async ({ order, index, envelope }, { consumer }) => {
@@ -149,11 +144,7 @@ export async function startSimulatedNode(
     start: async ({ taskId, key, salt, spec, inputs, checkpoint, output, note }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
       if (lease.status.phase === "waiting") {
-        Object.assign(
-          lease,
-          { status: { ...lease.status, phase: "starting" }, note },
-          !isReleased && { spec },
-        );
+        Object.assign(lease, { status: { ...lease.status, phase: "starting" }, note, spec });
         const work = run(taskId, lease, new TaskKey(hexToBytes(key), salt), spec, {
           inputs,
           checkpoint,
@@ -171,7 +162,7 @@ export async function startSimulatedNode(
     stop: async ({ taskId, why }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
       if (ignoresStops) return statusOf(taskId, lease);
-      if (why && !isReleased && lease.status.phase !== "over") lease.status = { ended: why, ...lease.status };
+      if (why && lease.status.phase !== "over") lease.status = { ended: why, ...lease.status };
       lease.stopped.abort();
       return statusOf(taskId, lease);
     },
@@ -191,7 +182,7 @@ export async function startSimulatedNode(
       return { extension: await operator.extension(taskId, endsAt, index) };
     },
     parts: (_, { consumer }) => parts.access(consumer),
-    ...historyAnswers(({ taskId }, { consumer }) => leaseOf(taskId, consumer), isForgetful, counts),
+    ...historyAnswers(({ taskId }, { consumer }) => leaseOf(taskId, consumer), counts),
     ...{ has: lacking, copy: lacking, link: lacking, pause: lacking, saving: lacking, ssh: lacking },
     ...{ grant: lacking, pull: lacking, probe: lacking, ping: lacking },
     ...{ inspect: lacking, earnings: lacking, control: lacking },
@@ -242,7 +233,7 @@ export async function startSimulatedNode(
     const put = (name: Digest, bytes: Uint8Array) =>
       blobStore.put(readablePinPrefix(lease.consumer) + taskId, name, bytes);
     await put(specName, await blobStore.read(specName));
-    const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
+    const limits = { maxBytes: spec.output.maxBytes };
     const seal = (what: Sealed) =>
       sealFolders(
         what,
@@ -250,7 +241,7 @@ export async function startSimulatedNode(
         { key, blobs: blobStore, put },
         limits,
         (rank) => logStore.whole({ taskId, index, rank }),
-        isReleased ? undefined : { site: siteOf(spec, index), providers: spec.providers ?? 1 },
+        { site: siteOf(spec, index), providers: spec.providers ?? 1 },
       );
     let sealedFiles = "";
     const snapshot = async () => {
@@ -263,7 +254,7 @@ export async function startSimulatedNode(
         const last = lease.status[what];
         if (sealed === undefined || !sealed.hasFiles || sealed.digest === last?.digest) continue;
         const bundle = { digest: sealed.digest, size: sealed.size, takenAt: await now(market) };
-        const previous = what === "checkpoint" && !isReleased && last && { previousCheckpoint: last };
+        const previous = what === "checkpoint" && last && { previousCheckpoint: last };
         lease.status = { ...lease.status, [what]: bundle, ...previous };
       }
     };

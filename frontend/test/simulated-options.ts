@@ -1,21 +1,15 @@
-import type { AnswerOf, Envelope, NodeHealth } from "@dekuper/protocol";
+import type { AnswerOf, NodeHealth } from "@dekuper/protocol";
 import { anOffer } from "../../packages/client/test/operator.ts";
 
 export interface SimulatedOptions {
   /** No run has a result. */
   readonly isBroken?: boolean;
-  /** It has none of the features that came after release 0.1.0. */
-  readonly isReleased?: boolean;
-  /** Like release 0.2.0, it keeps no notes and no usage, and names no date of deletion. */
-  readonly isForgetful?: boolean;
   /** Returns the health that its next heartbeat reports. */
   readonly health?: () => NodeHealth;
   /** It answers a request to stop, but keeps working and billing. */
   readonly ignoresStops?: boolean;
   /** Runs that it takes at once. */
   readonly slots?: number;
-  /** Makes it refuse an offer for now. */
-  readonly isBusyFor?: (envelope: Envelope) => boolean;
   /** What it says about its queue. Without this, it keeps none. */
   readonly queue?: AnswerOf<"queue">;
   /** Its commands do not start before this resolves. */

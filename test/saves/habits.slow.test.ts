@@ -48,7 +48,6 @@ sleep 600 & wait`,
     assert.equal(user.read("got/output/model"), "saved\n");
     const [{ spec } = assert.fail()] = await session.runs.all();
     assert.deepEqual(spec.signal, { name: "SIGUSR1", leadSeconds: 30, isForBatchShell: true });
-    assert.ok(!spec.needs?.includes("signal"));
   });
 
   it("are named as the cause if the command fails even with its deleted input", async () => {

@@ -32,35 +32,14 @@ describe("the files of a lost provider", () => {
   let broken: SimulatedNode;
   before(async () => {
     broken = await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
-    await market.addNode("Old GPUs", 15_000n, { isReleased: true });
   });
 
-  it("return at a provider that restores them, although an older one is cheaper", async () => {
+  it("return at the next provider", async () => {
     const { code, stderr } = await runAndLose("restored", { budget: 1 });
     assert.equal(code, 0, stderr);
     assert.match(stderr, /^note: Test GPUs restores the saved files/m);
     assert.doesNotMatch(stderr, /from the (beginning|last checkpoint)/);
     assert.equal(await read("restored/output/step"), "first\nsecond\n");
-  });
-
-  it("return at a provider that becomes free a moment after it was asked", async () => {
-    let refusals = 0;
-    const late = await market.addNode("Late GPUs", 60_000n, {
-      isBusyFor: ({ needs }) => needs?.includes("restore") === true && refusals++ === 0,
-    });
-    const { code, stderr } = await runAndLose("late", { budget: 1, only: [broken.address, late.address] });
-    assert.equal(code, 0, stderr);
-    assert.equal(await read("late/output/step"), "first\nsecond\n");
-  });
-
-  it("stay safe at home if only a provider of release 0.1.0 is cheap enough", async () => {
-    const { code, stderr } = await runAndLose("old", { rate: "0.02 dUSD" });
-    assert.equal(code, 0, stderr);
-    assert.match(stderr, /^\w+: Old GPUs cannot restore .* from the beginning/m);
-    assert.deepEqual(
-      [await read("old/output/step"), await read("old/earlier-1/output/step")],
-      ["second\n", "first\n"],
-    );
   });
 
   it("include what was saved while this machine was off, if the node still has it", async () => {

@@ -57,8 +57,7 @@ function Notebook({
         (error: unknown) => (isDekuperError(error) && error.retryable ? false : Promise.reject(error)),
       );
     await poll(listens, { everyMs: PORT_POLL_INTERVAL_MS, signal });
-    // Get the token from the node's spec, since the local run record has no secrets. Nodes on Dekuper 0.1.0 return no spec, so
-    // fall back to deriving it.
+    // Get the token from the node's spec, since the local run record has no secrets.
     const spec = await fetchSpec({ ...access, lease: { node, taskId, index }, order: run.order, signal });
     const token = spec?.env.JUPYTER_TOKEN ?? notebookTokenOf(access.key, run.name);
     signal.throwIfAborted();

@@ -4,8 +4,8 @@ import { formatTime } from "../../ui/format-time.ts";
 type SiteStatuses = readonly (Pick<RunStatus, "deletesAt" | "result"> | undefined)[];
 
 /**
- * Returns the earliest time at which a provider deletes a run's files. Providers up to release 0.2.0 do not report that
- * time, so it is assumed to be `seconds` after the run ended.
+ * Returns the earliest time at which a provider deletes a run's files. A cached status may lack that time, which
+ * is then assumed to be `seconds` after the run ended.
  */
 function earliestDeletionTime(sites: SiteStatuses, seconds: number): number {
   const times = sites.flatMap(

@@ -1,6 +1,6 @@
 import type { AccountSigner } from "@dekuper/client/internal/account";
 import type { NodeLeaseRef } from "@dekuper/client/internal/runs";
-import { isDekuperError, USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol";
+import { USAGE_GAP_SECONDS, type Usage } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 
@@ -15,27 +15,15 @@ const keyOf = (id: Hex, { taskId }: NodeLeaseRef): string => `usage ${id} ${task
 export const cachedUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
   store.get(keyOf(id, lease));
 
-/**
- * Fetches and caches the resource usage of a run's first worker. Providers up to release 0.2.0 report only current values,
- * so for them each call adds one sample while `isRunning`. Returns the cached usage if the provider does not answer.
- */
+/** Fetches and caches the resource usage of a run's first worker. Returns the cached usage if the provider does not answer. */
 export async function readUsage(
   { links }: AccountSigner,
   id: Hex,
   lease: NodeLeaseRef,
-  isRunning = false,
 ): Promise<Usage | undefined> {
   const { node, taskId, index } = lease;
   const [kept, signal] = [await cachedUsage(id, lease), AbortSignal.timeout(REQUEST_TIMEOUT_MS)];
-  const sample = async (error: unknown): Promise<Usage | undefined> => {
-    if (!isRunning || !isDekuperError(error, "VERSION_UNSUPPORTED")) return undefined;
-    const stats = await links.ask(node, "stats", { taskId, index, rank: 0 }, signal);
-    return withStats(kept, stats, Math.floor(Date.now() / 1000));
-  };
-  const usage = await links
-    .ask(node, "usage", { taskId, index }, signal)
-    .catch(sample)
-    .catch(() => undefined); // the run's status already reports an unreachable node
+  const usage = await links.ask(node, "usage", { taskId, index }, signal).catch(() => undefined); // the run's status already reports an unreachable node
   const timeOf = (one: Usage | undefined): number => one?.samples.at(-1)?.[0] ?? 0;
   if (usage === undefined || timeOf(usage) <= timeOf(kept)) return kept;
   await store.put(keyOf(id, lease), usage);

@@ -9,7 +9,6 @@ import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { describeError } from "../../ui/describe-error.ts";
-import { Notice } from "../../ui/notice.tsx";
 import { Empty } from "../../ui/page.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./log.module.css";
@@ -72,8 +71,7 @@ interface ShellProps extends NodeLeaseRef {
   onReopen(): void;
 }
 
-/** A shell is `transient` at a provider that has no persistent terminals. */
-type ShellState = "connecting" | "persistent" | "transient" | "ended" | "disconnected";
+type ShellState = "connecting" | "persistent" | "ended" | "disconnected";
 
 function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }: ShellProps) {
   const box = useRef<HTMLDivElement>(null);
@@ -116,9 +114,7 @@ function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }
       terminal.onData((text) => session.write(new TextEncoder().encode(text)).catch(() => undefined));
       terminal.onResize(() => resize());
       terminal.focus();
-      let isPersistent = false;
       session.onScrollback = async (bytes) => {
-        isPersistent = true;
         if (bytes.length > 0) {
           // Two changes of size make a full-screen program redraw.
           void resize(terminal.rows + 1);
@@ -131,7 +127,6 @@ function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }
         setState("persistent");
       };
       for await (const piece of session.pieces()) {
-        if (!isPersistent) setState("transient");
         if ("exitCode" in piece) say(`The shell has ended with code ${piece.exitCode}.`);
         else if (piece.bytes.length > 0) await show(piece.bytes);
       }
@@ -149,12 +144,6 @@ function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }
   }, [links, node, taskId, index, rank, name, awaitsSetup]);
   return (
     <>
-      {state === "transient" && (
-        <Notice tone="warning">
-          This provider runs an older Dekuper, so the shell and its jobs end when you leave this page or
-          switch shells.
-        </Notice>
-      )}
       <section className={styles.terminal} aria-label="Shell">
         <div ref={box} className={styles.tall} />
       </section>

@@ -31,11 +31,7 @@ const provider = async (
     await startSimulatedNode(market, { name, machines, rates: { gpuHour: 2_000_000n, vCpuHour } }, options),
     (node) => node.stop(),
   );
-const [node, old, broken] = [
-  await provider("new"),
-  await provider("old", { isForgetful: true }),
-  await provider("broken", { isBroken: true }, 40_000n),
-];
+const [node, broken] = [await provider("new"), await provider("broken", { isBroken: true }, 40_000n)];
 const newKey = async () => (await market.account({ balance: 50 })).key;
 const signs = scratchFolder();
 
@@ -226,27 +222,6 @@ describe("a run in a browser that has only the key", () => {
     await page.reload();
     await page.getByRole("log").getByText("of the allowance").waitFor();
   });
-
-  it("shows plain values at a provider of release 0.2.0, and leaves its result unread", async () => {
-    const key = await newKey();
-    const command = `${training(`${signs}/old`)}; head -c 1000000 /dev/urandom > /output/model.bin`;
-    const { id } = await commandWith(key, {
-      command,
-      env: { LR: "3e-4", DOOR: "open sesame" },
-      only: [old.address],
-    })();
-    await using user = await browserWith(key);
-    const { page } = user;
-    const before = old.counts.sentBytes;
-    await page.goto(`${url}/runs/${id}?tab=details`);
-    await page.getByText(/, or one day after they are all downloaded\.$/).waitFor();
-    await page.getByRole("heading", { name: "Variables" }).waitFor();
-    assert.match(await page.getByRole("main").innerText(), /DOOR\s+hidden\s+LR\s+3e-4/);
-    assert.ok(old.counts.sentBytes - before < 100_000);
-    await download(page, /^Download the result/);
-    await button(page, /^Download the result/).click({ trial: true });
-    assert.ok(old.counts.sentBytes - before > 1_000_000);
-  });
 });
 
 describe("a run that the browser has ordered", () => {
@@ -294,22 +269,5 @@ describe("a run that the browser has ordered", () => {
     const rest = endedAt - orderedAt === 60 ? /left of the minimum minute/ : /ending/;
     await openTab(page, "Details");
     await page.getByRole("region", { name: "Goodput" }).getByText(rest).waitFor();
-  });
-
-  it("keeps the GPU's history of a provider of release 0.2.0 over a reload and after the end", async () => {
-    await using user = await browserWith(await newKey());
-    const { page } = user;
-    await orderRun(page, url, {
-      script: held("sampled"),
-      env: { LR: "0.1" },
-      only: [old.address],
-      resources: { gpu: 1 },
-    });
-    await page.getByText(/GPU 93 %, 30 GB of 48 GB/).waitFor();
-    await writeFile(`${signs}/sampled.end`, "");
-    await endOfRun(page);
-    await openTab(page, "Charts");
-    await page.reload();
-    await chart(page, "GPU load, %, by minute").waitFor();
   });
 });

@@ -4,6 +4,7 @@ import {
   formatSeconds,
   type Refusal,
   type RequestOf,
+  requireKnownNeeds,
   rerunProblem,
 } from "@dekuper/protocol";
 import type { ChainReader } from "../chain/reader.ts";
@@ -74,6 +75,7 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
       taskData.spec(record, record.key),
       taskData.spec({ ...record, round: { specDigest } }, key),
     ]);
+    requireKnownNeeds(spec); // no offer has come before
     const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
     const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
     if (difference !== undefined) return { reason: "other-pods", has: difference };

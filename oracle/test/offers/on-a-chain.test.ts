@@ -3,7 +3,6 @@ import { after, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
 import {
   type Envelope,
-  FEATURES,
   type LeaseRef,
   leaseSeconds,
   nodeRegistryAbi,
@@ -204,7 +203,7 @@ describe("an order that comes", () => {
 
   it("is made ready before money, then quoted, and the chain takes the quote", async () => {
     const envelope = envelopeOf(8);
-    const offer = { ratePerHour: 8_000_000n, hasImage: true, workers: 1, features: FEATURES };
+    const offer = { ratePerHour: 8_000_000n, hasImage: true, workers: 1 };
     assert.deepEqual(await node.desk.offer({ envelope }), offer);
     const { order, first, answer } = await prepare(alice, envelope);
     assert.equal("isReady" in first && first.isReady, false);

@@ -1,7 +1,14 @@
 /** Nodes and runs of one volume in memory. They save as agent and daemon do; the client's rules are the real ones. */
-import { type KeptSave, newestSaves, stampOf, type TreeFile, type TreeIndex } from "@dekuper/protocol";
+import {
+  type KeptSave,
+  newestSaves,
+  replicaOfVolume,
+  stampOf,
+  type TreeFile,
+  type TreeIndex,
+} from "@dekuper/protocol";
 import { type Hex, pad, sha256, toHex } from "viem";
-import { historyOf, legacyReplica, type Replica, type VolumeHistory } from "../src/data/volumes/history.ts";
+import { historyOf, type Replica, type VolumeHistory } from "../src/data/volumes/history.ts";
 import { VolumeMerger } from "../src/data/volumes/merge.ts";
 import { address } from "./builders.ts";
 
@@ -31,7 +38,7 @@ export class VolumeWorld {
   }[] = [];
   #now = 100;
 
-  /** `released`: the nodes of release 0.2.0. */
+  /** `released`: the nodes whose saves date from release 0.2.0. */
   constructor(released: readonly number[] = []) {
     this.#released = released;
   }
@@ -73,7 +80,7 @@ export class VolumeWorld {
     const record = (change: Partial<KeptSave>) => {
       own = { ...own, ...change };
       if (isReleased)
-        return void (own.number > 0 && change.root && this.replicas.set(at, legacyReplica(place, own)));
+        return void (own.number > 0 && change.root && this.replicas.set(at, migratedReplica(place, own)));
       const { saves = [], lines: count = 0 } = this.replicas.get(at) ?? {};
       const all = [...saves.filter(({ line }) => line !== own.line), own].map((save) => ({
         ...save,
@@ -109,6 +116,17 @@ export class VolumeWorld {
     };
     return run;
   }
+}
+
+/** What a daemon's migration makes of the single tree that release 0.2.0 stored for a volume. */
+function migratedReplica(
+  place: Pick<Replica, "node" | "id">,
+  { root, bytes, taskId, savedAt }: KeptSave,
+): Replica {
+  const replica = replicaOfVolume(place.id);
+  const parents = { [replica]: { lines: savedAt - 1, counts: {} } };
+  const save = { root, bytes, taskId, savedAt, line: savedAt, number: 1, parents, isBlind: true };
+  return { ...place, replica, lines: savedAt, saves: [save] };
 }
 
 export const indexWith = (files: readonly TreeFile[] = [], more: Partial<TreeIndex> = {}): TreeIndex => ({

@@ -14,7 +14,7 @@ import { join, resolve } from "node:path";
 import { locateWorker } from "@dekuper/client/internal/runs";
 import { recordedChoiceOf, trustOf } from "@dekuper/client/internal/trust";
 import { connectSsh, type SshStreams } from "@dekuper/client/node/internal/peers";
-import { DekuperError, nodeTooOld } from "@dekuper/protocol";
+import { DekuperError } from "@dekuper/protocol";
 import { shellQuote } from "../../base/invocation.ts";
 import { CLI_ENTRY_PATH } from "../../base/launcher.ts";
 import type { CommandContext } from "../../context/context.ts";
@@ -52,11 +52,8 @@ export const proxy: Handler = async (context, [host = ""]) => {
     return { json: {}, print: () => undefined };
   }
   context.signal.throwIfAborted();
-  // Fall back to an exec session. Every node supports that, and its error explains why a worker is unreachable.
-  const answer = await execInWorker(silent, reached, SSH_SERVER_COMMAND);
-  // The SSH server itself never fails, so exit code 1 means an older agent without the `sshd` subcommand.
-  if (answer.exitCode === 1) throw nodeTooOld("serve ssh");
-  return answer;
+  // Fall back to an exec session, whose error explains why a worker is unreachable.
+  return execInWorker(silent, reached, SSH_SERVER_COMMAND);
 };
 
 /** Connects ssh to the worker without an exec session. Returns undefined if no direct connection can be made. */

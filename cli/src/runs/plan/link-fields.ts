@@ -15,7 +15,9 @@ const EXAMPLE_BYTES_OR_PARAMETERS = 1e9;
  */
 const TORCH_SYNC_COSTS = { bytesPerParameter: 0.046, lastBytesPerParameter: 1, share: 0.04 } as const;
 
-type MultiProviderPlan = Pick<FoundOffers, "ways" | "hires"> & { readonly task: Pick<PreparedTask, "spec"> };
+type MultiProviderPlan = Pick<FoundOffers, "ways" | "hires"> & {
+  readonly task: Pick<PreparedTask, "spec" | "usesDekuperTorch">;
+};
 
 const lowestBandwidth = ({ ways }: MultiProviderPlan): number =>
   Math.min(...ways.map(({ bytesPerSecond }) => bytesPerSecond));
@@ -35,7 +37,7 @@ interface ModelSyncEstimate {
 
 /** Estimates model syncs from the bandwidth between providers. Returns undefined unless the task uses `dekuper.torch`. */
 export function estimateModelSyncs(found: MultiProviderPlan): ModelSyncEstimate | undefined {
-  if (found.ways.length === 0 || !found.task.spec.needs?.includes("torch")) return undefined;
+  if (found.ways.length === 0 || !found.task.usesDekuperTorch) return undefined;
   const rate = lowestBandwidth(found) / (found.hires - 1);
   const [seconds, { duration }] = [
     (TORCH_SYNC_COSTS.bytesPerParameter * EXAMPLE_BYTES_OR_PARAMETERS) / rate,

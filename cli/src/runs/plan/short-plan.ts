@@ -11,7 +11,6 @@ import {
   type InputSummary,
   sanitizeForDisplay,
   secretLabelsOf,
-  usesHubLinks,
 } from "@dekuper/client/internal/tasks";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../../output/format.ts";
@@ -47,10 +46,9 @@ export function planTitleOf(found: Proposal): string {
 }
 
 /** Returns the plan's lines about the inputs that the provider downloads, and how much is downloaded on billed time. */
-export function remoteInputFields({ task, offers, hires }: Proposal): [PlanField, PlanField] {
+export function remoteInputFields({ task }: Proposal): [PlanField, PlanField] {
   const { spec } = task;
-  const isLinked = task.hubLogin && offers.slice(0, hires).every((offer) => usesHubLinks(task, offer));
-  const paid = isLinked ? 0 : privateBytesOf(spec.remoteInputs);
+  const paid = task.hubLogin ? 0 : privateBytesOf(spec.remoteInputs);
   return [
     [
       "fetches",

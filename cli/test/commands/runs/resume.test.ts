@@ -94,20 +94,6 @@ describe("dekuper run --resume", () => {
         assert.deepEqual(await saved(), copies.slice(0, -1));
       },
     );
-
-    await t.test(
-      "goes on from the checkpoint alone, and says so, if only providers of release 0.1.0 are left",
-      async () => {
-        await market.addNode("Old GPUs", 10_000n, { isReleased: true });
-        const preferred = await resume("c");
-        assert.match(preferred.stdout, /^4 4 4 changed$/m);
-        const file = await market.task("count", COUNT, { inputs: ["rate"], rate: "0.02 dUSD" });
-        const { stdout, stderr } = await market.run(["run", file, "--resume", "--to", place("c")]);
-        assert.match(stdout + stderr, /only the checkpoint\s+comes back/);
-        assert.match(stdout, /^1 1 5 second$/m);
-        assert.equal(await read("c/earlier-1/output/step"), "4\n");
-      },
-    );
   });
 });
 

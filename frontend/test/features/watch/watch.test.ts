@@ -132,7 +132,7 @@ describe("the curves of a run", () => {
   });
 });
 
-it("the date of deletion is the first provider's, and only an upper bound at one of release 0.2.0", () => {
+it("the date of deletion is the first provider's, and only an upper bound if a cached status lacks it", () => {
   const [day, result] = [86_400, { statement: { endedAt: 0 } } as never];
   const words = (now: number, ...times: (number | undefined)[]) =>
     describeDeletion(

@@ -25,7 +25,7 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
-import { leaseHistoryAt, type NodeLeaseRef, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
+import { leaseHistoryAt, type NodeLeaseRef, type Run, type RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { connectionsFor } from "../transport/trust-gate.ts";
 
@@ -98,13 +98,7 @@ export async function grantBucketAccess(
     MAX_PRESIGN_SECONDS,
     (run.order?.duration ?? 0) + extendedSeconds + FINAL_UPLOAD_SECONDS,
   );
-  const lease: (NodeLeaseRef & Pick<OrderedLease, "features">) | undefined = run.leases.find(
-    (one) => one.node === node,
-  );
-  const slots =
-    run.spec && lease?.features?.includes("large-checkpoints")
-      ? slotsFor(storageOfSite(run.spec))
-      : BUCKET_SLOTS;
+  const slots = run.spec ? slotsFor(storageOfSite(run.spec)) : BUCKET_SLOTS;
   const signed = await bucket.signWrites(leaseFolderOf(bucket, run, { taskId, index }), slots, seconds);
   await connectionsFor(links, run.choice).ask(
     node,

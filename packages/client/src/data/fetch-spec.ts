@@ -6,7 +6,7 @@ import { saltOf } from "./checkpoint.ts";
 
 /**
  * Fetches an order's task spec from its node, and verifies it against the order's digest. Returns undefined if the node
- * has deleted the spec, has not received it yet, or runs release 0.1.0.
+ * has deleted the spec, has not received it yet, or has another protocol number.
  */
 export async function fetchSpec(from: {
   readonly links: Pick<PeerConnections, "ask" | "get">;

@@ -1,12 +1,10 @@
 /**
  * The saved data that a resumed, moved or replaced run starts from: checkpoints for CHECKPOINT_DIR, and files for the
- * working folder and /output. This module splits that data into bundles for each lease. It also adds the required node
- * features to the spec, so that a node that cannot restore the data declines the task.
+ * working folder and /output. This module splits that data into bundles for each lease.
  */
 
 import {
   type Digest,
-  hasPrivateWork,
   type Reached,
   ranksOfSite,
   siteOf,
@@ -23,7 +21,7 @@ export interface RestoreData {
   readonly key: TaskKey;
   /** The contents of CHECKPOINT_DIR, indexed by the site that saved them. */
   readonly checkpoints: readonly SavedTrees[];
-  /** The contents of the working folder and /output, by rank. Sent only if the spec requires the `restore` feature. */
+  /** The contents of the working folder and /output, by rank. */
   readonly outputs: SavedTrees;
   /** The run's progress when it saved this data. */
   readonly reached?: Reached | undefined;
@@ -68,8 +66,7 @@ export async function restoreDataForLease(
     key,
     placed(isSameSpread ? (checkpoints[site] ?? []) : checkpoints.flat()),
   );
-  const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
-  const output = await bundleOf(key, placed(ranks.map((rank) => outputs[rank])));
+  const output = await bundleOf(key, placed(ranksOfSite(spec, site).map((rank) => outputs[rank])));
   const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
   const data = { checkpoint: checkpoint?.digest, output: output?.digest, reached, parts };
   if (restore.fallback === undefined) return data;
@@ -79,43 +76,6 @@ export async function restoreDataForLease(
   );
   const names = new Set(parts.map(({ name }) => name));
   return { ...data, fallback, parts: [...parts, ...more.filter(({ name }) => !names.has(name))] };
-}
-
-/** The most saved data that a node without the `large-checkpoints` feature accepts. */
-export const LEGACY_MAX_SAVED_BYTES = 2 ** 39;
-
-/**
- * Sets the node features that a spec requires: `restore` if `isNeeded`, and `large-checkpoints` if `savedBytes`, the
- * amount that one provider receives, calls for it. It needs `private-files` if `outputs` have work in the home folder, or
- * could not be read.
- */
-export function withRestoreFeatures(
-  spec: TaskSpec,
-  isNeeded: boolean,
-  savedBytes = 0,
-  outputs: SavedTrees | "unreadable" = [],
-): TaskSpec {
-  const mayHavePrivateWork =
-    outputs === "unreadable" || outputs.some((tree) => tree && hasPrivateWork(tree.index));
-  const { needs = [], ...others } = spec;
-  const next = [
-    ...needs.filter((feature) => !["restore", "large-checkpoints", "private-files"].includes(feature)),
-    ...(isNeeded ? ["restore"] : []),
-    ...(isNeeded && mayHavePrivateWork ? ["private-files"] : []),
-    ...(savedBytes > LEGACY_MAX_SAVED_BYTES ? ["large-checkpoints"] : []),
-  ];
-  return next.length > 0 ? { ...others, needs: next } : others;
-}
-
-/** Returns the size of the largest checkpoint of any site, in bytes. */
-export function checkpointBytesOf({
-  checkpoints = [],
-}: Partial<Pick<RestoreData, "checkpoints">> = {}): number {
-  const bytesOf = (trees: SavedTrees) => {
-    const sizes = new Map(trees.flatMap((tree) => tree?.parts ?? []).map(({ name, size }) => [name, size]));
-    return [...sizes.values()].reduce((sum, size) => sum + size, 0);
-  };
-  return Math.max(0, ...checkpoints.map(bytesOf));
 }
 
 /**
@@ -129,9 +89,4 @@ export function savedBytesOf({
   const largest = (trees: SavedTrees) =>
     Math.max(0, ...trees.map((tree) => tree?.parts.reduce((sum, { size }) => sum + size, 0) ?? 0));
   return largest(outputs) + largest(checkpoints.flat());
-}
-
-/** Checks whether the node of an offer or lease can restore saved files to their original locations. */
-export function restoresFiles({ features }: { readonly features?: readonly string[] | undefined }): boolean {
-  return features?.includes("restore") === true;
 }

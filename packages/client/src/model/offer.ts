@@ -23,8 +23,6 @@ export interface FoundOffer {
   readonly paid: bigint;
   /** This consumer's track record with the node. Unset if none of their runs has ended there. */
   readonly record?: ProviderTrackRecord | undefined;
-  /** The features that the node supports: see `featureWords`. Unset if it runs release 0.1.0. */
-  readonly features?: readonly string[] | undefined;
   /** Encrypted size of the project's inputs, caches and volumes that the node already holds, in bytes. */
   readonly keptBytes?: number | undefined;
   /** How long the node retains that data after a run, in seconds. Unset if it retains nothing. */

@@ -83,8 +83,8 @@ export interface OrderedLease extends NodeLeaseRef {
   readonly volumes?: LeaseVolumes | undefined;
   /** Merkle root of the inputs on this node, if the run has a project. */
   readonly inputs?: Digest | undefined;
-  /** The features that the node supported at the time of the order. Unset if the node or the client ran release 0.1.0. */
-  readonly features?: readonly string[] | undefined;
+  /** @internal See older-formats/save-format.ts. */
+  readonly hasFirstFormatSaves?: boolean | undefined;
   /** The resources that the provider offered each worker. Set only for tasks with GPUs. */
   readonly fit?: ResourceFit | undefined;
   /** @internal Each worker's GPUs, as in `FoundOffer`. Records of earlier releases lack it. */

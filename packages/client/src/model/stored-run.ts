@@ -1,4 +1,5 @@
 import { isDekuperError, orderSchema, type TaskSpec, taskSpecSchema } from "@dekuper/protocol";
+import { readSaveFormat, type StoredSaveFormat, writeSaveFormat } from "./older-formats/save-format.ts";
 import {
   damagedRecordError,
   decodeRecord,
@@ -26,9 +27,10 @@ export interface StoredRun
     | "rerun"
     | "specDigest"
   > {
-  readonly leases: readonly (Omit<OrderedLease, "ratePerHour"> & { readonly ratePerHour: string })[];
+  readonly leases: readonly (Omit<OrderedLease, "ratePerHour"> &
+    StoredSaveFormat & { readonly ratePerHour: string })[];
   readonly budget?: string | undefined;
-  /** The spec's `needs`, stored separately because release 0.1.0 rejects a record that has this field inside `spec`. */
+  /** The spec's `needs`, which releases up to 0.6.0 stored apart from it. */
   readonly specNeeds?: TaskSpec["needs"];
 }
 
@@ -86,13 +88,11 @@ export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns
   return store.readable?.() ?? store.all();
 }
 
-export function toStoredRun({ spec: { needs, ...spec }, leases, budget, ...run }: Run): StoredRun {
+export function toStoredRun({ leases, budget, ...run }: Run): StoredRun {
   return {
     ...run,
-    leases: leases.map((lease) => ({ ...lease, ratePerHour: lease.ratePerHour.toString() })),
-    spec,
+    leases: leases.map((lease) => ({ ...writeSaveFormat(lease), ratePerHour: lease.ratePerHour.toString() })),
     ...(budget !== undefined && { budget: budget.toString() }),
-    ...(needs && { specNeeds: needs }),
   };
 }
 
@@ -122,7 +122,10 @@ export function fromStoredRun({ specNeeds, budget, ...record }: StoredRun, path?
   }
   if (record.leases.length === 0 || !record.leases.every(isLease))
     throw damagedRecordError(STORED_RUN_FORMAT, path, "leases is not valid");
-  const leases = record.leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) }));
+  const leases = record.leases.map((lease) => ({
+    ...readSaveFormat(lease),
+    ratePerHour: BigInt(lease.ratePerHour),
+  }));
   if (budget === undefined) return { ...record, spec, leases };
   if (!/^\d+$/.test(budget)) throw damagedRecordError(STORED_RUN_FORMAT, path, "budget is not valid");
   return { ...record, spec, leases, budget: BigInt(budget) };

@@ -28,8 +28,6 @@ import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" | "commits"> {
   /** Warnings to show the user before the order is placed. */
   readonly warnings?: readonly TaskWarning[];
-  /** The same files in the layout of release 0.1.0, used to recognise its runs. Undefined if the layouts are identical. */
-  readonly asReleased?: SourceFolder;
   /** @internal The tokens in the files. */
   readonly tokens?: readonly string[];
   /** @internal */

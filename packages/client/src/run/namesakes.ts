@@ -1,4 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
+import { hasFirstFormatSaves } from "../model/older-formats/save-format.ts";
+import { asFirstRelease } from "../task/older-formats/first-release.ts";
 import { isSameWork } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
@@ -65,10 +67,10 @@ export async function compareWork(
   const stored =
     record.run ?? (await restoreTask(account, await account.reveal(record), signal).catch(() => undefined));
   if (stored === undefined) return "changed";
-  // Only a run ordered by release 0.1.0 can have that release's defaults.
-  const isOld = record.terms === undefined && record.origin.file === undefined;
-  const own = isOld ? task : { spec: task.spec, sizing: task.sizing, inputs: task.inputs };
-  return (await isSameWork(revealSharedSecrets(stored, task, key), own, signal)) ? "same" : "changed";
+  const run = revealSharedSecrets(stored, task, key);
+  if (await isSameWork(run, task, signal)) return "same";
+  const isOld = record.run !== undefined && hasFirstFormatSaves(record.run);
+  return isOld && (await isSameWork(run, asFirstRelease(task, run), signal)) ? "same" : "changed";
 }
 
 /**

@@ -2,7 +2,6 @@ import {
   addFundsHint,
   costOf,
   DekuperError,
-  FEATURES,
   formatAmount,
   formatCost,
   lowestRateOf,
@@ -182,13 +181,13 @@ export async function proposeRerun(
 ): Promise<Proposal> {
   const launched = requireStage("launched", run.record).run;
   const lease = leaseAt(launched, 0);
-  const { node, provider, workers, ratePerHour, features } = lease;
+  const { node, provider, workers, ratePerHour } = lease;
   const [{ seconds }, money] = await Promise.all([
     rerunCostOf(access.market, lease, task, CONFIRM_MARGIN_SECONDS),
     readAvailableFunds(account, access, [run]),
   ]);
   const gpu = lease.gpu ?? (await lookUpGpus(access.market, launched.spec.resources, lease));
-  const offers = [{ node, provider, workers, ratePerHour, gpu, features, trust, hasImage: true, paid: 0n }];
+  const offers = [{ node, provider, workers, ratePerHour, gpu, trust, hasImage: true, paid: 0n }];
   const found = { offers, hires: 1, ways: [], declined: [] };
   return {
     ...found,
@@ -266,7 +265,6 @@ async function busyOffers(
       // Stopping the run will not make a node available if it does not answer.
       const isFreed =
         lease !== undefined && (await askStatus(owner, lease, signal).then(Boolean, () => false));
-      // Assume that the node supports all features, until its real offer says otherwise.
       const found: FoundOffer = {
         node,
         provider,
@@ -278,7 +276,6 @@ async function busyOffers(
         ...(sizes && { fit: sizes.fitOf(sizes.most) }),
         gpu: offeredGpus(offer, resources),
         hasImage: false,
-        features: FEATURES,
         // The search has just read the endorsements.
         trust: await trustOf({ market, links }).verdict(node, task.choice, Number.POSITIVE_INFINITY),
       };

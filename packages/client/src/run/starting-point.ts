@@ -2,7 +2,6 @@
 
 import { DekuperError, isDekuperError, msg, onCommandLine, option } from "@dekuper/protocol";
 import { poll } from "../base/polling.ts";
-import { isSetupUnobserved } from "../lease/order/repeat-setup.ts";
 import { whyNotKept } from "../lease/order/rerun.ts";
 import { type ResumeSummary, resumeTask, withNotes } from "../lease/resume/resume-task.ts";
 import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
@@ -92,12 +91,6 @@ export async function proposeWarmMachine(
     try {
       const advised = await withEarlierFileWarnings(account, task, submission.origin, kept.taskId);
       const proposal = await proposeRerun(account, access, advised, run, trust);
-      if (isSetupUnobserved(kept, task.spec))
-        await reportMessage(
-          options,
-          `${provider} runs an older release, which may skip the setup although its inputs have changed. --rebuild repeats it.`,
-          true,
-        );
       return { access, task: proposal.task, proposal };
     } catch (error) {
       if (!isMachineGone(error)) throw error;

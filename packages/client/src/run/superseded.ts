@@ -1,4 +1,5 @@
 /** Deletes local checkpoints as soon as newer work supersedes them. If the deletion fails, they expire later. */
+import { hasFirstFormatSaves } from "../model/older-formats/save-format.ts";
 import type { Account } from "./account.ts";
 import type { RunRecord } from "./record.ts";
 
@@ -7,9 +8,7 @@ const hasSucceeded = ({ end, isDelivered }: RunRecord): boolean =>
 
 /** Prunes a run's checkpoints when it is closed. After a success, the second newest checkpoint is no longer needed. */
 export async function pruneCheckpointsAtEnd(account: Account, record: RunRecord): Promise<void> {
-  const isSpare =
-    hasSucceeded(record) &&
-    record.run?.leases.every(({ features }) => features?.includes("previous-checkpoint"));
+  const isSpare = hasSucceeded(record) && record.run !== undefined && !hasFirstFormatSaves(record.run);
   // Copies that cannot be deleted now expire later.
   await account.host.files.dropCheckpoints?.(record, isSpare ? "previous" : "partial").catch(() => undefined);
   await dropSupersededCheckpoints(account, record);

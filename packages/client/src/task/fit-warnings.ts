@@ -2,7 +2,6 @@ import type { TaskWarning } from "@dekuper/protocol";
 import {
   formatMiB,
   formatSeconds,
-  formatStopSignal,
   graceOf,
   inTaskFile,
   type Message,
@@ -85,16 +84,6 @@ export function fitWarnings(
       ),
     );
   return warnings;
-}
-
-/** Warns if a provider would ignore the signal that a Slurm script asks for. Other tasks avoid such providers. */
-export function ignoredSignalWarnings(
-  spec: TaskSpec,
-  { provider, features }: Pick<FoundOffer, "provider" | "features">,
-): TaskWarning[] {
-  if (spec.signal === undefined || features?.includes("signal")) return [];
-  const message = `The release at ${provider} cannot send ${formatStopSignal(spec.signal)}. There, the tasks get SIGTERM at the time limit, and have ${formatSeconds(graceOf(spec))} to save.`;
-  return [{ kind: "signal-ignored", message }];
 }
 
 /** Warns if a preemption would not leave the task the time that it asks for to save. */

@@ -32,7 +32,7 @@ export function createInputTrees(
   const taskKey = taskKeyOf(key, from.salt);
   const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries?.length > 0);
   const isSteady = hasInputs && name !== undefined;
-  const treeOf = (files: SourceFolder, own = taskKey, options: TreeOptions = {}) =>
+  const treeOf = (files: SourceFolder, own: TaskKey, options: TreeOptions) =>
     new FolderTree(own, files, from.sealer?.(own), options);
   const cachedTreeOf = hasInputs
     ? (own: TaskKey) => treeOf(folder, own, { isSteady, memo: from.memoOf?.(own) })
@@ -40,7 +40,5 @@ export function createInputTrees(
   return {
     inputs: hasInputs ? treeOf(folder, taskKey, { isSteady }) : undefined,
     project: name === undefined ? undefined : projectOf(name, shared, key, cachedTreeOf),
-    treeOf,
-    isSteady,
   };
 }

@@ -1,13 +1,12 @@
 import { withoutInstaller } from "@dekuper/project/command";
 import type { TaskWarning } from "@dekuper/protocol";
-import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@dekuper/protocol";
+import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS } from "@dekuper/protocol";
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
-import { LEGACY_MAX_SAVED_BYTES } from "../data/restore.ts";
 import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
-import { secretLabelsOf, type TaskSecrets } from "./env/credentials.ts";
+import type { TaskSecrets } from "./env/credentials.ts";
 import { replaceValues } from "./env/inline-secrets.ts";
-import { fitWarnings, ignoredSignalWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
+import { fitWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
 
@@ -16,15 +15,7 @@ const MIN_SECRET_LENGTH = 6;
 
 type PreviewTask = Pick<
   PreparedTask,
-  | "spec"
-  | "commandText"
-  | "setupText"
-  | "secrets"
-  | "warnings"
-  | "project"
-  | "sizing"
-  | "featureWarnings"
-  | "isInLab"
+  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing" | "isInLab"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
@@ -46,31 +37,17 @@ export function describeSetup(task: PreviewTask): string | undefined {
 /** Returns the warnings to show before a task is ordered from these providers. */
 export function warningsOf(
   task: PreviewTask,
-  hired: readonly Pick<
-    FoundOffer,
-    "provider" | "features" | "files" | "unreachable" | "fit" | "interruptible"
-  >[],
+  hired: readonly Pick<FoundOffer, "provider" | "files" | "unreachable" | "fit" | "interruptible">[],
 ): TaskWarning[] {
-  const own = [
+  return [
     ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
-    ...(task.featureWarnings ?? []).flatMap(({ feature, ...warning }) =>
-      hired.some(({ features }) => !features?.includes(feature)) ? warning : [],
-    ),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired, task.isInLab),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
     ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),
-    ...hired.flatMap((offer) => ignoredSignalWarnings(task.spec, offer)),
     ...hired.flatMap(slowTransferWarnings),
     ...hired.flatMap((offer) => bucketLimitWarnings(task, offer)),
   ];
-  const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
-  const secrets = secretLabelsOf(task);
-  if (secrets.length === 0 || unmasked.length === 0) return own;
-  const list = new Intl.ListFormat("en");
-  const providers = list.format(unmasked.map(({ provider }) => provider));
-  const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(secrets)}, the log shows the value.`;
-  return [...own, { kind: "secrets-not-masked", message }];
 }
 
 /** Masks secrets in a warning. If there were any, its structured fields are dropped, because they would reveal them. */
@@ -93,11 +70,9 @@ function slowTransferWarnings({ provider, files }: Pick<FoundOffer, "provider" |
 /** Only a warning, because the size of a task's checkpoints is not known in advance. */
 function bucketLimitWarnings(
   { spec }: PreviewTask,
-  { provider, features }: Pick<FoundOffer, "provider" | "features">,
+  { provider }: Pick<FoundOffer, "provider">,
 ): TaskWarning[] {
-  const most = features?.includes("large-checkpoints")
-    ? bucketBytesOf(MAX_BUCKET_SLOTS)
-    : LEGACY_MAX_SAVED_BYTES;
+  const most = bucketBytesOf(MAX_BUCKET_SLOTS);
   if (spec.checkpoints === undefined || storageOfSite(spec) <= most) return [];
   const message = `checkpoints: ${provider} may not get a checkpoint of more than ${formatBytes(most)} into the bucket. Such a one comes to this machine.`;
   return [{ kind: "bucket-limit", message }];

@@ -20,33 +20,16 @@ import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
 import { type Sizing, specAsWritten } from "../model/sizing.ts";
 import { withoutMaskingVariables } from "./env/inline-secrets.ts";
-import type { LegacyWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */
 export interface Work {
   readonly spec: TaskSpec;
   readonly sizing?: Sizing | undefined;
   readonly inputs?: Run["inputs"] | Pick<FolderTree, "sealed">;
-  /** The spec and inputs that release 0.1.0 builds from the same task file. */
-  readonly asReleased?: LegacyWork | undefined;
-}
-
-/** Returns the pairs to compare. A run started by release 0.1.0 has to be compared with the 0.1.0 form of the task. */
-function comparablePairs(left: Work, right: Work): (readonly [Work, Work])[] {
-  const pairs: (readonly [Work, Work])[] = [[left, right]];
-  if (left.asReleased !== undefined && right.asReleased !== undefined) return pairs;
-  if (left.asReleased !== undefined) pairs.push([{ ...left, sizing: undefined, ...left.asReleased }, right]);
-  if (right.asReleased !== undefined)
-    pairs.push([left, { ...right, sizing: undefined, ...right.asReleased }]);
-  return pairs;
 }
 
 /** Like `isSameWork`, but does not compare the contents of the inputs. */
 export function isSameSpec(left: Work, right: Work): boolean {
-  return comparablePairs(left, right).some((pair) => hasEqualSpec(...pair));
-}
-
-function hasEqualSpec(left: Work, right: Work): boolean {
   // Ignore the registry login, which may be a short-lived token, and the fields that differ when a run resumes an earlier one.
   const work = ({
     login: _login,
@@ -96,25 +79,9 @@ function hasEqualSpec(left: Work, right: Work): boolean {
  * task's inputs are read only if everything else matches.
  */
 export async function isSameWork(left: Work, right: Work, signal?: AbortSignal): Promise<boolean> {
-  for (const [one, other] of comparablePairs(left, right))
-    if (
-      hasEqualSpec(one, other) &&
-      (await inputsDigestOf(one, signal)) === (await inputsDigestOf(other, signal))
-    )
-      return true;
-  return false;
-}
-
-/** Returns the task with the input layout that the run received, which differs if release 0.1.0 started the run. */
-export async function withInputLayoutOfRun<Task extends Work>(
-  run: Work,
-  task: Task,
-  signal?: AbortSignal,
-): Promise<Task> {
-  const inputs = task.asReleased?.inputs;
-  if (inputs === undefined || (await inputsDigestOf(task, signal)) === (await inputsDigestOf(run, signal)))
-    return task;
-  return { ...task, inputs, project: undefined };
+  return (
+    isSameSpec(left, right) && (await inputsDigestOf(left, signal)) === (await inputsDigestOf(right, signal))
+  );
 }
 
 async function inputsDigestOf({ inputs }: Work, signal?: AbortSignal): Promise<Digest | undefined> {

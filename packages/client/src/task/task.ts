@@ -1,11 +1,10 @@
 /**
  * Turns a parsed task file into a task that can be ordered. It applies the defaults, validates and encrypts the spec (the
- * job manifest that providers execute), and collects warnings, all before any money is spent. The spec's `needs` lists the
- * optional features that the task uses, so that only nodes which support them accept it.
+ * job manifest that providers execute), and collects warnings, all before any money is spent.
  */
 
 import { type ProjectPlace, planProject } from "@dekuper/project";
-import { type FeatureWarning, olderSlurmWarnings, usesSlurm } from "@dekuper/project/command";
+import { importsDekuperTorch } from "@dekuper/project/command";
 import type { TaskWarning } from "@dekuper/protocol";
 import {
   DekuperError,
@@ -15,7 +14,6 @@ import {
   type InputLinks,
   invalidFieldError,
   isImageByDigest,
-  LOCAL_MARKET,
   leaseSeconds,
   MAX_GRACE_SECONDS,
   MAX_SPEC_BYTES,
@@ -51,7 +49,8 @@ import type { AccessItem } from "../model/access.ts";
 import type { Inheritance } from "../model/inheritance.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize } from "../model/sizing.ts";
+import { withoutRetiredNeeds } from "../model/older-formats/retired-needs.ts";
+import { type OfferedSize, readWorkerSize, type Sizing, withSize } from "../model/sizing.ts";
 import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
 import { projectOfRole } from "../model/volume-keys.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
@@ -64,12 +63,10 @@ import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts"
 import type { InputLayout } from "./inputs/layout.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
-import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import { requireNoRoles, roleOf } from "./roles.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
 import { mayNeedHubToken, withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
-import { requiredTorchFeatures } from "./torch-needs.ts";
 
 /** A task that is ready to be ordered. Its spec and inputs are uploaded to nodes only in encrypted form. */
 export interface PreparedTask extends ClientSettings {
@@ -110,12 +107,10 @@ export interface PreparedTask extends ClientSettings {
   readonly indexHosts?: readonly string[] | undefined;
   /** @internal Set in a lab, whose founder opens private hosts and registries. */
   readonly isInLab?: true | undefined;
-  /** The spec and inputs that release 0.1.0 builds from the same task file. See `isSameWork`. */
-  readonly asReleased?: LegacyWork | undefined;
+  /** @internal Set if the command's scripts import `dekuper.torch`. */
+  readonly usesDekuperTorch?: true | undefined;
   /** Warnings to show the user before ordering. */
   readonly warnings?: readonly TaskWarning[] | undefined;
-  /** @internal Warnings that apply only at providers which lack a feature. */
-  readonly featureWarnings?: readonly FeatureWarning[] | undefined;
   /** The command as its author wrote it, for display. */
   readonly commandText?: string | undefined;
   /** @internal The setup as its author wrote it, for display. */
@@ -178,7 +173,7 @@ export async function prepareTask(
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   const mounts = Object.entries(file.volumes ?? {});
   const name = projectNameOf(file, from.project);
-  const { inputs, project, treeOf, isSteady } = createInputTrees({ ...from, salt, project: name }, file);
+  const { inputs, project } = createInputTrees({ ...from, salt, project: name }, file);
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
@@ -186,11 +181,7 @@ export async function prepareTask(
   const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + downloads.bytes;
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
   const { size, sizing } = readWorkerSize(file, { gpus: gpu.count, inputBytes, imageCuda });
-  const { needs, ...hardware } = hardwareRequirementsOf(file.resources, gpu.count);
-  if (file.group !== undefined) needs.push("roles");
-  if (mounts.length > 0) needs.push("volumes");
-  if (file.keep !== undefined) needs.push("keep");
-  if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
+  const hardware = hardwareRequirementsOf(file.resources, gpu.count);
   const spread = readWorkerSpread(file);
   const envFilesFor = (code: readonly string[]): EnvFiles | undefined =>
     withholdHubToken(file, from.envFiles, mayNeedHubToken(from, code));
@@ -204,31 +195,13 @@ export async function prepareTask(
   });
   const { command, setup, scripts, variables } = plan;
   const envFiles = envFilesFor([command.text, setup ?? "", ...scripts]);
-  if (from.hubLogin !== undefined && !variables.HF_TOKEN) needs.push("hub-links");
-  needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
-  if (plan.spec.restartCommand !== undefined) needs.push("on-restart");
   const { exclude = [] } = file.output ?? {};
-  if (exclude.length > 0) needs.push("exclude");
-  if (usesSlurm(command.text)) needs.push("slurm");
-  if (file.shards === "own") needs.push("shards");
-  // Only Dekuper 0.1.0 lacks this feature, and it would reject the spec's unknown field after the order is paid for.
-  if (file.finalCheckpoint === "skip") needs.push("previous-checkpoint");
-  if (network.lab !== undefined && file.network?.includes(LOCAL_MARKET.host)) needs.push("lab-access");
   const signal = file.signal === undefined ? undefined : parseStopSignal(file.signal);
-  // Nodes that lack this feature have always accepted Slurm scripts with `--signal`. The plan warns of them instead.
-  if (signal !== undefined && !usesSlurm(command.text)) needs.push("signal");
   const usualGrace = Math.max(DEFAULT_GRACE_SECONDS, Math.min(signal?.leadSeconds ?? 0, MAX_GRACE_SECONDS));
   const grace = parseOrDefault(file.grace, parseSeconds, usualGrace);
-  if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
   const sizes = inputSizesOf(inputs, file, size.memoryMiB);
-  if (downloads.shareBytes !== undefined) {
-    sizes.shareBytes = (sizes.shareBytes ?? 0) + downloads.shareBytes;
-    needs.push("split-downloads");
-  }
-  if (sizes.shareBytes !== undefined) needs.push("split");
-  if (sizes.inputFiles !== undefined) needs.push("many-files");
+  if (downloads.shareBytes !== undefined) sizes.shareBytes = (sizes.shareBytes ?? 0) + downloads.shareBytes;
   const { checkpoints } = file;
-  if (checkpoints !== undefined) needs.push("bucket");
   if (checkpoints !== undefined && from.bucketHost === undefined)
     throw invalidFieldError(
       "checkpoints",
@@ -245,7 +218,6 @@ export async function prepareTask(
     },
     folder?.tokens,
   );
-  if (plan.spec.sharedPaths !== undefined) needs.push("shared-folders");
   const spec = validateSpec({
     version: 1,
     salt,
@@ -266,7 +238,6 @@ export async function prepareTask(
       isolation: file.resources.isolation ?? "container",
       ...hardware,
     },
-    ...(needs.length > 0 && { needs }),
     ...spread,
     ...(file.group && { group: file.group }),
     duration: parseSeconds(file.resources.duration),
@@ -302,6 +273,7 @@ export async function prepareTask(
     ...work,
     ...(sizing && { sizing }),
     ...(network.lab && { isInLab: true }),
+    ...(scripts.some(importsDekuperTorch) && { usesDekuperTorch: true }),
     indexHosts: await packageIndexHostsOf(
       { ...spec, script: `${setup ?? ""}\n${command.script ?? spec.command.join(" ")}` },
       folder,
@@ -311,10 +283,8 @@ export async function prepareTask(
     commandText: (file.translated ?? file.inferred)?.commandText ?? command.text,
     setupText: setup,
     warnings: [...plan.warnings, ...warnings, ...reviewForLightMarket(spec, scripts, network)],
-    featureWarnings: await olderSlurmWarnings(command.text, variables, folder),
     secrets,
     unusedPackageFiles: plan.unusedPackageFiles,
-    asReleased: legacyWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
     inputs,
     ...(project && { project }),
     ...(from.hubLogin && { hubLogin: from.hubLogin }),
@@ -353,9 +323,10 @@ function priceLimitsOf(
 /** Encrypts a spec and creates its order. `prepaid` is the time to pay for in advance, in seconds. */
 export async function encryptSpecForOrder(
   key: SpendingKey,
-  spec: TaskSpec,
+  given: TaskSpec,
   prepaid: number,
 ): Promise<Pick<PreparedTask, "spec" | "order" | "sealedSpec" | "prepaid">> {
+  const spec = withoutRetiredNeeds(given);
   const bytes = encodeSpec(spec);
   if (bytes.length > MAX_SPEC_BYTES) {
     const most = `at most ${MAX_SPEC_BYTES}; move data to inputs`;
@@ -440,7 +411,7 @@ function parseOrDefault<Value, Read, Fallback>(
   return value === undefined ? fallback : read(value);
 }
 
-/** Returns a task's CUDA and interconnect requirements, and the node features needed to enforce them. */
+/** Returns a task's CUDA and interconnect requirements. */
 function hardwareRequirementsOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
   if (gpus === 0 && (cuda ?? interconnect) !== undefined)
     throw invalidFieldError(
@@ -452,9 +423,5 @@ function hardwareRequirementsOf({ cuda, interconnect }: TaskFile["resources"], g
   return {
     ...(cuda !== undefined && { cuda: `${major}.${minor}` }),
     ...(interconnect !== undefined && { interconnect }),
-    needs: [
-      ...(cuda === undefined ? [] : ["cuda"]),
-      ...(interconnect === undefined ? [] : [interconnect]),
-    ] as string[],
   };
 }

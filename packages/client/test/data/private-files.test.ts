@@ -3,9 +3,7 @@ import { it } from "node:test";
 import type { TreeIndex } from "@dekuper/protocol";
 import { hasSavedWork, PRIVATE_TREE_PREFIX } from "@dekuper/protocol";
 import { layoutOf } from "../../src/data/layout.ts";
-import { withRestoreFeatures } from "../../src/data/restore.ts";
 import { restartLocatorOf } from "../../src/data/sink.ts";
-import { aSpec } from "../builders.ts";
 
 const MODEL = `${PRIVATE_TREE_PREFIX}home/model`;
 const treeWith = (size: number, target = "model"): TreeIndex => ({
@@ -22,19 +20,8 @@ const treeWith = (size: number, target = "model"): TreeIndex => ({
   },
 });
 
-it("a model at home is saved work and needs a provider that restores it, but a scratch file does not", () => {
-  const verdicts = [treeWith(2 ** 20), treeWith(100)].map((index) => [
-    hasSavedWork(index),
-    withRestoreFeatures(aSpec(), true, 0, [{ root: "0x", index, parts: [] }]).needs,
-  ]);
-  assert.deepEqual(verdicts, [
-    [true, ["restore", "private-files"]],
-    [false, ["restore"]],
-  ]);
-});
-
-it("a snapshot that cannot be read needs a provider that restores private files", () => {
-  assert.deepEqual(withRestoreFeatures(aSpec(), true, 0, "unreadable").needs, ["restore", "private-files"]);
+it("a model at home is saved work, but a scratch file is not", () => {
+  assert.deepEqual([treeWith(2 ** 20), treeWith(100)].map(hasSavedWork), [true, false]);
 });
 
 it("each worker's private files lie apart from the output, and no link leads out of them", () => {

@@ -17,7 +17,7 @@ import {
 } from "@dekuper/protocol";
 import { toHex, zeroHash } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { checkpointBytesOf, restoreDataForLease } from "../../src/data/restore.ts";
+import { restoreDataForLease } from "../../src/data/restore.ts";
 import { openTree } from "../../src/data/saved-tree.ts";
 import { newSpendingKey, taskKeyOf } from "../../src/model/keys.ts";
 import { chunkCache } from "../../src/node/chunk-cache.ts";
@@ -62,7 +62,7 @@ describe("inputs", { timeout: 900_000 }, () => {
       filesOf(2e6, 110_000, (at) => `${folder}${at >> 10}/${at}.JPEG`),
       "memory: 4Gi",
     );
-    assert.deepEqual([task.spec.needs, task.spec.inputFiles], [["many-files"], 2e6]);
+    assert.equal(task.spec.inputFiles, 2e6);
     const tree = (await task.inputs?.sealed()) ?? assert.fail();
     assert.ok(tree.ends.length * MAX_PART_BYTES > 2 ** 29);
     const { index } = await reopen(taskKeyOf(settings.key, task.spec.salt), tree);
@@ -125,7 +125,6 @@ for (const workers of [1, 64])
         ),
       );
     const restore = { key, checkpoints: [trees], outputs: [] };
-    assert.ok(checkpointBytesOf(restore) > 2 ** 41);
     const { parts } = await restoreDataForLease({ spec, restore }, 0);
     const full = parts.filter(({ size }) => size === MAX_PART_BYTES + 81);
     assert.ok(full.length >= 2 ** 18);

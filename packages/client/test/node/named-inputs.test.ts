@@ -53,10 +53,6 @@ describe("a named input", () => {
       "sets/more/deep/val.bin": "sets/more/deep/val.bin",
       "more/deep/val.bin": "sets/more/deep/val.bin",
     });
-    deepEqual(
-      found.asReleased?.files.map(({ path }) => path),
-      ["train.bin", "more/deep/val.bin"],
-    );
   });
 
   it("keeps a new file at the place where a script writes it", async () => {

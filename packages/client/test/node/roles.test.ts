@@ -58,7 +58,7 @@ test("each replica is an ordinary task with its seat, and without the budget", a
   ];
   for (const [seat, { spec, budget, notify }] of tasks.entries()) {
     assert.deepEqual(spec.group, { id: GROUP, seat, seats });
-    assert.deepEqual([spec.name, spec.needs, budget], [`rl-${seats[seat]?.name}`, ["roles"], undefined]);
+    assert.deepEqual([spec.name, budget], [`rl-${seats[seat]?.name}`, undefined]);
     assert.equal(notify !== undefined, seat === 0);
   }
 });

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok, partialDeepStrictEqual, rejects, throws } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -107,12 +107,10 @@ describe("a run record", () => {
     deepEqual(jsonOf(path), { ...extended, secrets: ["TOKEN"] });
   });
 
-  it("keeps `needs` outside the spec, which release 0.1.0 reads strictly", () => {
+  it("keeps the spec's `needs`, also if an earlier release has stored them apart", () => {
     const needing = { ...run, spec: aSpec({ needs: ["restore"] }) };
-    const text = encodeRun(needing);
-    partialDeepStrictEqual(JSON.parse(text), { version: 2 });
-    deepEqual(JSON.parse(text).spec, record.spec);
-    deepEqual(decodeRun(text), needing);
+    deepEqual(decodeRun(encodeRun(needing)), needing);
+    deepEqual(decodeRun(JSON.stringify({ ...record, specNeeds: ["restore"] })), needing);
   });
 
   for (const [what, change] of [
@@ -169,9 +167,12 @@ for (const fixture of readdirSync(FIXTURES).filter((name) => /^\d/.test(name))) 
       const [run] = await runFolder(folder).all();
       ok(run);
       const { version: _, leases, ...fields } = before;
-      deepEqual(run, { ...fields, leases: [{ ...leases[0], ratePerHour: 1n << 80n }] });
+      deepEqual(run, {
+        ...fields,
+        leases: [{ ...leases[0], ratePerHour: 1n << 80n, hasFirstFormatSaves: true }],
+      });
       await runFolder(folder).save(run);
-      deepEqual(jsonOf(folder, name), before);
+      deepEqual(jsonOf(folder, name), { ...before, leases: [{ ...leases[0], saveFormat: 1 }] });
     });
 
     it("give the checkpoint and its parts", async () => {

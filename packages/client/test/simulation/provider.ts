@@ -1,7 +1,6 @@
 import {
   type AnswerOf,
   DekuperError,
-  FEATURES,
   type NodeOffer,
   QUOTE_SECONDS,
   type RequestOf,
@@ -88,7 +87,7 @@ export class Provider implements Site {
   }
 
   offer(): AnswerOf<"offer"> {
-    const terms = { workers: 1, ratePerHour: this.#ratePerHour, hasImage: true, features: [...FEATURES] };
+    const terms = { workers: 1, ratePerHour: this.#ratePerHour, hasImage: true };
     return this.#refusal() ?? terms;
   }
 

@@ -1,11 +1,11 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { equal, notEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isSameWork } from "@dekuper/client";
 import { parseTaskFile, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { bytesFile } from "../../src/data/sources.ts";
 import { newSpendingKey } from "../../src/model/keys.ts";
-import { withInputLayoutOfRun } from "../../src/task/same-work.ts";
+import { asFirstRelease } from "../../src/task/older-formats/first-release.ts";
 import { type PreparedTask, prepareTask } from "../../src/task/task.ts";
 import { aNetwork } from "../builders.ts";
 
@@ -29,19 +29,24 @@ describe("the same work", () => {
       output: { maxBytes: 2 ** 30 },
     };
     const run = await runOf(task, released);
-    deepEqual([await isSameWork(run, task), await isSameWork(task, run)], [true, true]);
-    equal(await isSameWork(run, await taskOf("command: source other.sh\nsetup: source env.sh")), false);
-    const raised = await taskOf("command: source env.sh\nsetup: source env.sh\noutput: { maxSize: 5Gi }");
-    equal(await isSameWork(run, raised), false);
+    const isSame = async (lines: string) => isSameWork(run, asFirstRelease(await taskOf(lines), run));
+    equal(await isSame("command: source env.sh\nsetup: source env.sh"), true);
+    equal(await isSame("command: source other.sh\nsetup: source env.sh"), false);
+    equal(await isSame("command: source env.sh\nsetup: source other.sh"), false);
+    equal(await isSame("command: source env.sh\nsetup: source env.sh\noutput: { maxSize: 4Gi }"), false);
   });
 
-  it("includes a run whose inputs lie where release 0.1.0 put them", async () => {
-    const run = await runOf(await taskOf("command: ls", folderOf("x")), { output: { maxBytes: 2 ** 30 } });
-    const moved = (text: string) => ({ ...folderOf("data/x", text), asReleased: folderOf("x", text) });
-    const task = await taskOf("command: ls", moved("1"));
-    equal(await isSameWork(run, task), true);
-    equal((await (await withInputLayoutOfRun(run, task)).inputs?.sealed())?.content, run.inputs?.content);
-    equal(await isSameWork(run, await taskOf("command: ls", moved("2"))), false);
+  it("includes a run whose inputs release 0.1.0 has packed into other chunks", async () => {
+    const filesWith = (byte: number) => ({
+      files: Array.from({ length: 96 }, (_, at) =>
+        bytesFile(`${at}`, new Uint8Array(2 ** 16).fill(at + byte)),
+      ),
+    });
+    const run = await runOf(await taskOf("command: ls", filesWith(1)), { output: { maxBytes: 2 ** 30 } });
+    const task = await taskOf("command: ls\nproject: p", filesWith(1));
+    notEqual((await task.inputs?.sealed())?.content, run.inputs?.content);
+    equal(await isSameWork(run, asFirstRelease(task, run)), true);
+    equal(await isSameWork(run, asFirstRelease(await taskOf("command: ls", filesWith(2)), run)), false);
   });
 
   it("does not depend on the project's path, but on the folders from PYTHONPATH if both have some", async () => {

@@ -90,8 +90,8 @@ describe("prepareTask", () => {
     const specOf = async (list: string) =>
       (await prepare(`template: batch\ncommand: ls\nduration: 1h\noutput: { exclude: ${list} }`)).spec;
     const [some, none] = [await specOf("[data/]"), await specOf("[]")];
-    deepEqual([some.needs, some.output.exclude], [["exclude"], ["data/"]]);
-    deepEqual([none.needs, none.output.exclude], [undefined, undefined]);
+    deepEqual(some.output.exclude, ["data/"]);
+    equal(none.output.exclude, undefined);
   });
 
   it("takes a setup, and has none by itself", async () => {
@@ -224,12 +224,9 @@ describe("imageOf", () => {
 describe("a task that asks for CUDA or RDMA", () => {
   const withResources = (lines: string) => prepare(`${hello}${lines}`);
 
-  it("needs nodes that know those fields, and keeps the version as it is written", async () => {
+  it("keeps the version as it is written", async () => {
     const { spec } = await withResources("  gpu: 8\n  cuda: 12.10\ninterconnect: rdma\n");
-    deepEqual(
-      [spec.resources.cuda, spec.resources.interconnect, spec.needs],
-      ["12.10", "rdma", ["cuda", "rdma"]],
-    );
+    deepEqual([spec.resources.cuda, spec.resources.interconnect], ["12.10", "rdma"]);
     for (const [written, read] of [
       ["13", "13.0"],
       ["12.4.1", "12.4"],

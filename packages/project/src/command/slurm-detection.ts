@@ -1,12 +1,14 @@
-import type { SourceFolder } from "@dekuper/protocol";
-import { msg, onCommandLine, type TaskWarning, taskWarning } from "@dekuper/protocol";
+import {
+  msg,
+  onCommandLine,
+  type SourceFolder,
+  type TaskWarning,
+  taskWarning,
+  usesSlurm,
+} from "@dekuper/protocol";
 import { readReferencedScripts } from "./sources.ts";
 
 export const SLURM_EXTENSION = /\.(sbatch|slurm)$/;
-/** The pod's command that runs a batch script: see agent/internal/slurm. */
-export const SBATCH_COMMAND = "dekuper-sbatch";
-
-export const usesSlurm = (command: string): boolean => command.split(/[\s;&|(]/).includes(SBATCH_COMMAND);
 
 /** Points to `--slurm` if a command runs a script for Slurm as an ordinary one. */
 export async function slurmHints(command: string, inputs: SourceFolder | undefined): Promise<TaskWarning[]> {

@@ -2,9 +2,14 @@
 
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import type { Network, SourceFolder, TaskFile, TaskWarning } from "@dekuper/protocol";
+import {
+  type Network,
+  type SourceFolder,
+  type TaskFile,
+  type TaskWarning,
+  usesSlurm,
+} from "@dekuper/protocol";
 import { missingGpuWarnings } from "../command/missing-gpu.ts";
-import { usesSlurm } from "../command/slurm-detection.ts";
 import { commandOf } from "../command/task-command.ts";
 import { startFolderOf } from "../inference/named-paths.ts";
 import { canHaveStandIns } from "../inference/stand-ins.ts";

@@ -49,10 +49,7 @@ const incidentSchema = z.discriminatedUnion("kind", [
     host: z.string().regex(/^\w[\w.-]{0,127}$/),
     port: count(65_535),
   }),
-  /**
-   * The worker's own `setup` or `command` has failed, or has reached the time limit. Agents up to 0.5.0 report neither this nor
-   * refused hosts, so only its presence shows that no host was refused.
-   */
+  /** The worker's own `setup` or `command` has failed, or has reached the time limit. */
   z.object({ kind: z.literal("failure"), count: times, stage: name }),
 ]);
 export type WorkerIncident = z.output<typeof incidentSchema>;

@@ -7,10 +7,7 @@ export const MAX_TREE_PATH_BYTES = 2 ** 29;
 /** Maximum number of chunks in a tree's index. This is enough for any tree within the entry and path limits. */
 export const MAX_INDEX_CHUNKS = 256;
 
-/**
- * Inputs with more entries than this need the `many-files` feature, because the agent of older Dekuper versions has only
- * 192 MiB of memory.
- */
+/** A list of more entries than this takes a noticeable part of the task's memory: see `listBytesOf`. */
 export const MANY_ENTRIES = 250_000;
 
 /** Estimates how much of the task's `memory` the in-pod agent needs to load a tree's file list, in bytes. */

@@ -14,13 +14,13 @@ import { MAX_WORKERS } from "../base/units.ts";
 import { HAND_OVER_SECONDS, MAX_LEASES } from "../chain/order.ts";
 import { MAX_TREE_ENTRIES } from "../sealed/limits.ts";
 import { pathProblem } from "../sealed/path.ts";
-import { featuresSchema } from "../wire/features.ts";
 import { workersOfSite } from "../wire/sites.ts";
 import { destinationsSchema } from "./destinations.ts";
 import { exclusionsSchema } from "./exclusions.ts";
 import { groupSchema } from "./group.ts";
 import { isImageByDigest } from "./image.ts";
 import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
+import { needsSchema } from "./needs.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
 import { resourcesSchema } from "./resources.ts";
 import {
@@ -35,7 +35,7 @@ import { stopSignalSchema } from "./stop-signal.ts";
 export const MAX_SPEC_BYTES = 256 * 1024;
 /** Maximum time from SIGTERM to SIGKILL, in seconds. */
 export const MAX_GRACE_SECONDS = 120;
-/** Maximum time from SIGTERM to SIGKILL on nodes with the `long-grace` feature, in seconds. */
+/** Maximum time from SIGTERM to SIGKILL for a command that keeps writing, in seconds. */
 export const MAX_LONG_GRACE_SECONDS = 6 * 3_600;
 /** Maximum time limit of a command, in seconds. */
 export const MAX_RUN_SECONDS = 30 * 86_400;
@@ -115,8 +115,8 @@ const plaintextFields = {
   longGrace: count(MAX_LONG_GRACE_SECONDS)
     .min(MAX_GRACE_SECONDS + 1)
     .optional(),
-  /** The protocol features that the task needs to run correctly, if any. A node that lacks one declines the task. */
-  needs: featuresSchema.min(1).optional(),
+  /** See needs.ts. The digest of a stored spec covers the names that earlier releases put here. */
+  needs: needsSchema.optional(),
 };
 
 /**
@@ -136,7 +136,7 @@ const specFieldsSchema = passthroughObject({
   restartCommand: z.array(z.string().max(65_536)).min(1).max(256).optional(),
   /** If set, a restarted worker does not receive the other workers' checkpoint shards. */
   ownShards: z.literal(true).optional(),
-  /** If set, CHECKPOINT_DIR is not copied after a success. Nodes up to Dekuper 0.5.0 copy it anyway, which only costs more. */
+  /** If set, CHECKPOINT_DIR is not copied after a success. */
   skipsFinalCheckpoint: z.literal(true).optional(),
   /** Names of the volumes at `mounts`, in the same order. */
   volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
@@ -151,7 +151,7 @@ const specFieldsSchema = passthroughObject({
   site: count(MAX_LEASES - 1).optional(),
   /** Time from SIGTERM to SIGKILL, in seconds. */
   grace: count(MAX_GRACE_SECONDS).min(1),
-  /** The signal on which the command saves. Nodes without the feature `signal` send SIGTERM at the time limit. */
+  /** The signal on which the command saves. */
   signal: stopSignalSchema.optional(),
   /**
    * The idle timeout in seconds, or 0 for none. If the log is silent for this long, the node or a watching client stops
@@ -281,10 +281,7 @@ export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "longGra
   return spec.duration + (spec.keep ?? 0) + handOverSeconds(spec);
 }
 
-/**
- * Parses a spec and verifies it against the order's digest. Unknown fields have no effect, so a task lists required
- * features in `needs`.
- */
+/** Parses a spec and verifies it against the order's digest. Unknown fields have no effect. */
 export function decodeSpec(bytes: Uint8Array, expected: Digest): TaskSpec {
   if (bytes.length > MAX_SPEC_BYTES)
     throw invalidSpecError(`it has ${bytes.length} bytes, at most ${MAX_SPEC_BYTES} are allowed`);

@@ -77,7 +77,7 @@ export const queueChannels = {
       group: ticketGroupSchema.optional(),
       /** The Unix time at which the rest of the group expects room. Until then, short runs may use what is free here. */
       notBefore: unixSeconds.optional(),
-      /** With the feature `roles`: the ticket keeps its place but reserves nothing, and the answer is what it would get. */
+      /** For a task with roles: the ticket keeps its place but reserves nothing, and the answer is what it would get. */
       isStandby: z.boolean().optional(),
     }),
     answer: z.union([

@@ -55,17 +55,6 @@ interface DatedSnapshot {
   readonly endedAt: number;
 }
 
-/** Builds a replica from the single tree that nodes up to release 0.2.0 store for a volume. */
-export function legacyReplica(
-  place: VolumeLocation,
-  { root, bytes, taskId, savedAt }: Pick<KeptSave, "root" | "bytes" | "taskId" | "savedAt">,
-): Replica {
-  const replica = replicaOfVolume(place.id);
-  const parents = { [replica]: { lines: savedAt - 1, counts: {} } };
-  const save = { root, bytes, taskId, savedAt, line: savedAt, number: 1, parents, isBlind: true };
-  return { ...place, replica, lines: savedAt, saves: [save] };
-}
-
 /** `runs` must be the account's orders, newest first, read before the nodes were queried. */
 export function historyOf(replicas: readonly Replica[], runs: readonly AccountOrder[]): VolumeHistory {
   const ages = new Map(runs.map(({ taskId }, age) => [taskId, age]));

@@ -7,7 +7,7 @@ import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-k
 import type { PeerConnections } from "../../transport/connections.ts";
 import { contentChunksOf } from "../saved-tree.ts";
 import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
-import { type AccountOrder, historyOf, legacyReplica, type Replica, type VolumeHistory } from "./history.ts";
+import { type AccountOrder, historyOf, type Replica, type VolumeHistory } from "./history.ts";
 import { mergeHeads, type VolumeReaders } from "./sides.ts";
 
 /** One node's copy of a volume. */
@@ -175,11 +175,11 @@ export async function listCopiesAtNode(
         { ...name, ...kept, ...at },
         { ...at, id: kept.id },
       ];
-      if (name.kind !== "named") found.push({ volume });
+      if (name.kind !== "named" || replica === undefined) found.push({ volume });
       else
         found.push({
           volume,
-          saves: replica ? await fetchReplica(search, { ...place, replica }) : legacyReplica(place, kept),
+          saves: await fetchReplica(search, { ...place, replica }),
         });
     }
     after = volumes.at(-1)?.id;

@@ -89,17 +89,6 @@ export function volumesForOffer(
   return isCached || named.length > 0 ? { project: project.name, isCached, named } : undefined;
 }
 
-/** Checks whether a kept machine would miss a newer snapshot. Nodes of release 0.2.0 fill a pod's volumes only once. */
-export function hasStaleVolumes(
-  { taskId, features, volumes }: OrderedLease,
-  project: Project | undefined,
-): boolean {
-  const isNewer = ({ newest }: Project["named"][number], at: number) =>
-    newest?.merge !== undefined ||
-    (newest !== undefined && newest.taskId !== taskId && newest.savedAt !== volumes?.named[at]?.savedAt);
-  return !features?.includes("saves") && project?.named.some(isNewer) === true;
-}
-
 /** Returns the encrypted size of a volume's initial contents, in bytes. */
 export const volumeBytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
 

@@ -1,9 +1,6 @@
 import { costOf, DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { withRestoreFeatures } from "../../data/restore.ts";
-import { openTrees } from "../../data/saved-tree.ts";
 import { isTakenBack, kindOfReason } from "../../model/ends.ts";
-import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { partition } from "../order/asking.ts";
@@ -41,18 +38,7 @@ export async function prepareDestination(
     });
   const choice = to === undefined ? limits.choice : { ...limits.choice, among: [to] };
   const source = currentLeaseOf(options);
-  // The node deletes a snapshot once it has newer ones, which must not prevent the move.
-  const outputs =
-    output && source.features?.includes("private-files")
-      ? await openTrees(taskKeyOf(key, spec.salt), output.digest, (name) =>
-          links.get(source.node, name, signal),
-        ).catch(() => "unreadable" as const)
-      : [];
-  const work = await encryptSpecForOrder(
-    key,
-    withRestoreFeatures(spec, true, checkpoint?.size, outputs),
-    options.task.prepaid,
-  );
+  const work = await encryptSpecForOrder(key, spec, options.task.prepaid);
   const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / source.workers;
   const wanted = withStorageFor(
     { ...options.task, ...work, ...limits, choice, restore: undefined },

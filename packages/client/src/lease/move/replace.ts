@@ -1,12 +1,6 @@
-import { type DekuperError, isDekuperError, msg, onCommandLine, ranksOfSite } from "@dekuper/protocol";
+import { msg, onCommandLine } from "@dekuper/protocol";
 import type { Checkpoints } from "../../data/checkpoint.ts";
-import {
-  checkpointBytesOf,
-  type RestoreData,
-  restoresFiles,
-  savedBytesOf,
-  withRestoreFeatures,
-} from "../../data/restore.ts";
+import { type RestoreData, savedBytesOf } from "../../data/restore.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
 import { withStorageFor } from "../../model/sizing.ts";
@@ -24,7 +18,7 @@ import {
   withSuccessor,
 } from "../order/successor.ts";
 import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
-import { guessOriginalFolders } from "../resume/guess-places.ts";
+import { guessOriginalFolders } from "../resume/older-formats/guess-folders.ts";
 import { MAX_RETURNS, returnPauseOf } from "./returns.ts";
 
 export interface ReplaceOptions extends SuccessorOptions {
@@ -40,8 +34,7 @@ export interface ReplaceOptions extends SuccessorOptions {
  * Orders a replacement for a lost provider in one transaction. Billing for the lost lease must already have stopped.
  *
  * The new provider takes over the same ranks, with the remaining time and budget, and resumes from the newest checkpoint
- * and files on this client or in the task's bucket. Providers that can restore files are preferred, and the new lease has
- * `output` if it received them. `watchRun` tells the run's other providers about the replacement.
+ * and files on this client or in the task's bucket. `watchRun` tells the run's other providers about the replacement.
  *
  * If no other provider accepts the run, it returns to the lost one, after a pause and a few times at most.
  *
@@ -64,51 +57,37 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const pause = mayStay ? 0 : returnPauseOf(run, site);
   const without = pause === undefined ? [...plan.without, lost.node] : plan.without;
   const restore = await chooseRestoreData(task, saved);
-  const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
-  /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
-  const order = async (refusal?: DekuperError): Promise<Run> => {
-    const sendsFiles = hasFiles && refusal === undefined;
-    const work = await encryptSpecForOrder(
-      key,
-      withRestoreFeatures(spec, sendsFiles, checkpointBytesOf(restore), restore?.outputs),
-      task.prepaid,
-    );
-    const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
-    const { offers, declined } = await findOffers({
-      market,
-      links,
-      task: next,
-      members,
-      without,
-      onSearched,
-      ticket: options.ticket,
-      outcomes: options.outcomes,
-      signal,
-    });
-    // Never start without the files on a provider that can restore them: it may only have been busy for a moment.
-    const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
-    if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;
-    const [old, others] = partition(able, ({ node }) => node === lost.node);
-    const isPaused = old.length > 0 && Boolean(pause) && !(await hasPassed(market, endedAt + (pause ?? 0)));
-    if (!isPaused) others.push(...old);
-    const words = isPaused
-      ? "has just failed the run, and gets it back after a pause"
-      : `has failed the run ${MAX_RETURNS + 1} times`;
-    const avoided = { node: lost.node, provider: lost.provider, words, isForNow: isPaused };
-    if (others.length === 0)
-      throw noSuccessorError(
-        run,
-        isPaused || pause === undefined ? [avoided, ...declined] : declined,
-        msg`Then resume ${onCommandLine("with `dekuper run --resume`", "the run")}.`,
-      );
-    return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
-      withSuccessor({ ...run, ...(limits.choice && { choice: limits.choice }) }, site, lease),
-    );
-  };
-  const replaced = await order().catch((error: unknown) => {
-    if (!hasFiles || !isDekuperError(error, "NO_NODE_FITS")) throw error;
-    return order(error);
+  const work = await encryptSpecForOrder(key, spec, task.prepaid);
+  const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
+  const { offers, declined } = await findOffers({
+    market,
+    links,
+    task: next,
+    members,
+    without,
+    onSearched,
+    ticket: options.ticket,
+    outcomes: options.outcomes,
+    signal,
   });
+  const [old, others] = partition(offers, ({ node }) => node === lost.node);
+  const isPaused = old.length > 0 && Boolean(pause) && !(await hasPassed(market, endedAt + (pause ?? 0)));
+  if (!isPaused) others.push(...old);
+  const words = isPaused
+    ? "has just failed the run, and gets it back after a pause"
+    : `has failed the run ${MAX_RETURNS + 1} times`;
+  const avoided = { node: lost.node, provider: lost.provider, words, isForNow: isPaused };
+  if (others.length === 0)
+    throw noSuccessorError(
+      run,
+      isPaused || pause === undefined ? [avoided, ...declined] : declined,
+      msg`Then resume ${onCommandLine("with `dekuper run --resume`", "the run")}.`,
+    );
+  const replaced = await orderLeases(
+    { ...options, task: next, offers: others, members },
+    async (_, [lease]) =>
+      withSuccessor({ ...run, ...(limits.choice && { choice: limits.choice }) }, site, lease),
+  );
   await distributeTaskKey({ ...options, run: replaced }, [site]);
   return replaced;
 }

@@ -30,6 +30,6 @@ export async function streamSnapshot(
       await (far.length === 0 ? pause(POLL_MS, signal) : copy.copy(far, () => undefined, signal));
     }
   } catch {
-    // Nodes of release 0.2.0 cannot list the chunks that they have received so far.
+    // This is only a head start. The move copies what is missing, and reports a failure then.
   }
 }

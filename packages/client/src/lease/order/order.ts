@@ -146,7 +146,7 @@ async function buildOrderedLease(
   { checkpoint, output, reached, fallback, parts }: LeaseRestoreData,
 ): Promise<OrderedLease> {
   const { spec, sealedSpec, project } = task;
-  const { node, provider, workers, features, fit, gpu, keptBytes = 0 } = offer;
+  const { node, provider, workers, fit, gpu, keptBytes = 0 } = offer;
   const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;
   const moved = project?.named.map(({ newest }) => volumeBytesOf(newest)) ?? [];
   const restoredBytes = [...parts.map(({ size }) => size), ...moved].reduce(
@@ -171,7 +171,6 @@ async function buildOrderedLease(
     ...(restoredBytes > 0 && { restoredBytes }),
     ...(volumes && { volumes }),
     ...(inputs && { inputs }),
-    ...(features && { features }),
     ...(fit && { fit }),
     // A quote at another price may be for other machines than the offer was.
     ...(gpu && ratePerHour === offer.ratePerHour && { gpu }),

@@ -9,13 +9,12 @@ import {
   envelopeOf,
   type InputLinks,
   isDekuperError,
+  isSplit,
   type LeaseRef,
-  lacksFeatures,
   leaseInputBytes,
   loadingSeconds,
   locationPrefix,
   type Message,
-  missingFeatures,
   msg,
   onCommandLine,
   refusalMessage,
@@ -31,7 +30,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { isUnverified } from "../../model/trust.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
-import { needsHubLinks, usesHubLinks } from "../../task/sources/hub-token.ts";
+import { needsHubLinks } from "../../task/sources/hub-token.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
@@ -66,16 +65,7 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
   readonly ticket?: Hex | undefined;
   readonly task: Pick<
     PreparedTask,
-    | "order"
-    | "spec"
-    | "sealedSpec"
-    | "inputs"
-    | "borrowed"
-    | "signInputs"
-    | "hubLogin"
-    | "secrets"
-    | "project"
-    | "choice"
+    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "hubLogin" | "project" | "choice"
   >;
   /** Places the order while the node is still loading data into the pods, because another provider is billing in the meantime. */
   readonly isHurried?: boolean | undefined;
@@ -107,10 +97,10 @@ export async function prepareNode(from: PrepareNodeOptions): Promise<LeaseVolume
   }
 }
 
-function hubSupplierFor({ task, offer, signal }: PrepareNodeOptions): HubLinkSupplier | undefined {
-  if (!usesHubLinks(task, offer)) return undefined;
+function hubSupplierFor({ task, signal }: PrepareNodeOptions): HubLinkSupplier | undefined {
   if (task.hubLogin !== undefined)
     return new HubLinkSupplier(task.spec.remoteInputs ?? [], task.hubLogin, { signal });
+  if (!needsHubLinks(task.spec)) return undefined;
   throw new DekuperError("INPUT_MISSING", "The run's private inputs need your login for Hugging Face.", {
     hint: msg`Use the machine that started the run, or resume ${onCommandLine("with `dekuper run TASK --resume`", "it")}.`,
   });
@@ -135,7 +125,8 @@ const buildPrepareRequest = ({ task, lease, offer, ticket }: PrepareNodeOptions)
   order: task.order,
   index: lease.index,
   envelope: envelopeOf(task.spec),
-  ...(task.spec.needs?.includes("split-downloads") && { site: siteOf(task.spec, lease.index) }),
+  ...(task.spec.remoteInputs?.some(isSplit) && { site: siteOf(task.spec, lease.index) }),
+  ...(needsHubLinks(task.spec) && { hubLinks: [] }),
   ...(offer.interruptible && { acceptsInterruption: true }),
   ...(offer.hasQueue && ticket && { ticket }),
 });
@@ -185,7 +176,7 @@ class Upload {
 
   private async send(): Promise<void> {
     const { links, key, offer, lease, task, onProgress, signal } = this.from;
-    const { node, provider, features } = offer;
+    const { node, provider } = offer;
     const options = {
       signal,
       onProgress: (sent: number, total: number) => {
@@ -195,11 +186,7 @@ class Upload {
     };
     const volumes = volumesForOffer(task.project, offer);
     if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
-    else
-      this.volumes = await sendProject(
-        { ...this.from, node, features, volumes } as ProjectUploadContext,
-        options,
-      );
+    else this.volumes = await sendProject({ ...this.from, node, volumes } as ProjectUploadContext, options);
   }
 }
 
@@ -249,7 +236,6 @@ async function waitUntilReady(
         const why = refusalMessage(answer.refused, (await from.market?.token?.())?.symbol);
         throw nodeNotReadyError(offer, why, answer.refused.reason);
       }
-      requireSecretMasking(from, answer.features);
       if (isCutOff) {
         // The time without contact does not count against the node.
         began = Date.now() - Math.max(0, reachedAt - Math.max(began, upload.movedAt));
@@ -297,16 +283,6 @@ async function waitUntilReady(
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
     isCutOff ||= Date.now() - pausedAt > UNREACHABLE_TIMEOUT_MS; // this machine was asleep
   }
-}
-
-/** Rejects a node that offered to mask the task's secrets if its pod agent turns out not to support masking. */
-function requireSecretMasking(
-  { offer, task }: PrepareNodeOptions,
-  features: readonly string[] | undefined,
-): void {
-  const isPromised = Boolean(task.secrets?.length) && offer.features?.includes("mask-secrets") === true;
-  const missing = isPromised && features ? missingFeatures(["mask-secrets"], features) : [];
-  if (missing.length > 0) throw lacksFeatures("pod agent", missing);
 }
 
 /** Makes the error for a node that fails before the order. `reason` is set if the node itself refused. */

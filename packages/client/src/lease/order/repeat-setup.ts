@@ -12,19 +12,10 @@ const TOP_LEVEL_PACKAGE = /^(src\/)?[^/]+\/__init__\.py$/;
 const hasOwnLines = (setup: string): boolean =>
   !setup.split("\n").every((line) => /^(#|$|(\. )?dekuper-[^;&|]*$)/.test(line));
 
-/** Tells whether a kept machine might skip a setup whose inputs have changed, without saying so in the log. */
-export function isSetupUnobserved(kept: Pick<Run, "spec" | "leases">, { setup }: Run["spec"]): boolean {
-  return (
-    setup === kept.spec.setup &&
-    hasOwnLines(withoutInstaller(setup) ?? "") &&
-    !kept.leases[0]?.features?.includes("setup-inputs")
-  );
-}
-
 /**
  * Checks whether `setup` must run again on a kept machine, because a file that it mentions or installs has changed.
- * If not, the pod's agent decides by what it has observed: see agent/internal/setupinputs. Names remain the only evidence at
- * older providers, for very large uploads, and for files that a setup looks up without opening them.
+ * If not, the pod's agent decides by what it has observed: see agent/internal/setupinputs. Names remain the only evidence
+ * for very large uploads, and for files that a setup looks up without opening them.
  */
 export function mustRepeatSetup(before: Pick<Run, "inputs">, next: Pick<Run, "inputs" | "spec">): boolean {
   const setup = withoutInstaller(next.spec.setup);

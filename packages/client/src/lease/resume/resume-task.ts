@@ -14,26 +14,17 @@ import {
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
-import {
-  checkpointBytesOf,
-  type ResumableTask,
-  restoresFiles,
-  savedBytesOf,
-  withRestoreFeatures,
-} from "../../data/restore.ts";
+import { type ResumableTask, savedBytesOf } from "../../data/restore.ts";
 import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { resumedProviderChoice } from "../../model/provider-choice.ts";
 import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
-import { withCompatibleTorch } from "../../task/torch-needs.ts";
-import type { PeerConnections } from "../../transport/connections.ts";
-import { findOffers } from "../order/find.ts";
 import { changedInputs } from "../upload/changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
-import { guessOriginalFolders } from "./guess-places.ts";
 import { resolveConflicts } from "./input-conflicts.ts";
 import { newestNumberedSave } from "./numbered-saves.ts";
+import { guessOriginalFolders } from "./older-formats/guess-folders.ts";
 
 /** A summary of the data that a task inherits from an earlier run. */
 export interface ResumeSummary {
@@ -73,8 +64,9 @@ export function withNotes(facts: ResumeSummary, added: readonly Message[]): Resu
 }
 
 export interface ResumeOptions {
-  readonly market: Pick<Market, "nodes" | "token" | "task" | "head">;
-  readonly links: Pick<PeerConnections, "ask" | "isSilent">;
+  readonly market: Pick<Market, "task" | "head">;
+  /** Accepted like in the other single steps, but no node is asked. */
+  readonly links?: unknown;
   readonly key: SpendingKey;
   /** The task must be prepared with the salt of `saved`. Everything else may differ from the earlier run. */
   readonly task: PreparedTask;
@@ -87,14 +79,13 @@ export interface ResumeOptions {
 
 /**
  * Builds a task that resumes from an earlier run's saved data. When it is ordered with `startRun`, its workers start with
- * the checkpoint and the files of their working folder and /output. Only providers that can restore files accept it. If
- * only other providers are available and there is a checkpoint, the task resumes from the checkpoint alone. Throws
- * `TASK_FILE_INVALID` if the saved data does not fit in the task's storage.
+ * the checkpoint and the files of their working folder and /output. Throws `TASK_FILE_INVALID` if the saved data does not fit
+ * in the task's storage.
  *
  * @example
  * const saved = await findSavedWork({ links, key, run: earlier });
  * const fresh = await loadTask({ path: "task.yaml", network, token, key, salt: saved?.salt });
- * const { task } = saved ? await resumeTask({ market, links, key, task: fresh, saved }) : { task: fresh };
+ * const { task } = saved ? await resumeTask({ market, key, task: fresh, saved }) : { task: fresh };
  */
 export async function resumeTask(
   options: ResumeOptions,
@@ -120,36 +111,23 @@ export async function resumeTask(
   };
   const checkpoints = saved.checkpoints.flat();
   const message = `The run's saved files would replace your changed ${formatPathList(olderInputs)}, whose date is before the run. To use yours, \`touch\` it.`;
-  const taskWith = async (outputs: SavedTrees) => ({
+  const resumed = {
     ...withStorageFor(task, savedBytesOf({ ...saved, outputs })),
     ...(olderInputs.length > 0 && { warnings: [...(task.warnings ?? []), { kind: "stale-input", message }] }),
     choice: resumedProviderChoice(options.saved.run.choice, task.choice),
     ...(await encryptSpecForOrder(
       key,
-      withRestoreFeatures(
-        withCompatibleTorch({ ...withEarlierStandIns(task.spec, saved.run.spec), after }, saved.run.leases),
-        outputs.some(Boolean),
-        checkpointBytesOf(saved),
-        outputs,
-      ),
+      { ...withEarlierStandIns(task.spec, saved.run.spec), after },
       task.prepaid,
     )),
     restore: { key: saved.key, checkpoints: saved.checkpoints, outputs, reached: saved.reached, fallback },
-  });
-  const [whole, partial] = [await taskWith(outputs), await taskWith([])];
-  const isPartial =
-    // Without the saved files, older inputs would take their places.
-    olderInputs.length === 0 &&
-    outputs.some(Boolean) &&
-    checkpoints.some(Boolean) &&
-    (await mustResumeWithoutFiles(options, whole, partial));
-  const sent = isPartial ? [] : outputs;
-  if (!isStorageAutoSized(task)) requireEnoughStorage(task.spec, savedBytesOf({ ...saved, outputs: sent }));
+  };
+  if (!isStorageAutoSized(task)) requireEnoughStorage(task.spec, savedBytesOf({ ...saved, outputs }));
   const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
   const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
-  const last = fallback ? undefined : newestNumberedSave({ checkpoint: checkpoints, output: sent });
+  const last = fallback ? undefined : newestNumberedSave({ checkpoint: checkpoints, output: outputs });
   const notes = [
     saved.afterSkip !== undefined && SKIPPED_CHECKPOINT_NOTES[saved.afterSkip],
     saved.leftOut !== undefined && `Left out, to go back by one save: ${formatPathList(saved.leftOut)}.`,
@@ -159,10 +137,7 @@ export async function resumeTask(
     silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
     fallback !== undefined &&
       "The snapshot may hold half of a save. If the command fails with it, it starts once more from the snapshot before.",
-    isPartial &&
-      "The providers that fit this task must upgrade to restore files, so only the checkpoint comes back.",
-    !isPartial &&
-      placed.isUnsure &&
+    placed.isUnsure &&
       "The earlier provider did not record which files were in the working folder. All come back in /output.",
     placed.outputs.slice(workers).some(Boolean) &&
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
@@ -173,9 +148,9 @@ export async function resumeTask(
     tooLarge.length > 0 &&
       `Never saved, because of output.maxSize: ${formatPathList(tooLarge.map(({ path }) => path))}.`,
   ].filter((note) => note !== false);
-  const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
+  const [kept, files] = [filesOf(checkpoints), filesOf(outputs)];
   const facts = {
-    from: [...checkpoints, ...sent].some(Boolean) ? saved.run.taskId : null,
+    from: [...checkpoints, ...outputs].some(Boolean) ? saved.run.taskId : null,
     ...(saved.savedAt && { savedAt: saved.savedAt }),
     checkpointFiles: new Set(kept.map(({ path }) => path)).size,
     files: files.length,
@@ -183,19 +158,7 @@ export async function resumeTask(
     ...winners,
     notes: [],
   };
-  return { task: isPartial ? partial : whole, facts: withNotes(facts, notes) };
-}
-
-/** Checks whether providers will accept the task only without its saved files. */
-async function mustResumeWithoutFiles(
-  { market, links, signal }: ResumeOptions,
-  whole: PreparedTask,
-  partial: PreparedTask,
-): Promise<boolean> {
-  const { offers, declined } = await findOffers({ market, links, task: whole, signal });
-  if (offers.some(restoresFiles) || declined.some(({ isForNow }) => isForNow)) return false;
-  const others = await findOffers({ market, links, task: partial, signal });
-  return others.offers.length > 0 || others.declined.some(({ isForNow }) => isForNow);
+  return { task: resumed, facts: withNotes(facts, notes) };
 }
 
 /** Returns when the earlier run was ordered or took over a kept machine, in Unix milliseconds of this machine's clock. */

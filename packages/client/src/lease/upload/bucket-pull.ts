@@ -30,7 +30,7 @@ export async function pullFromBucket(parts: readonly TreePart[], options: PullOp
       left = mayRepeat ? missing : [];
     }
   });
-  // Nodes up to 0.4.0 take one chunk per request. This also gets past a damaged chunk, and suits a very slow link.
+  // Asking for one chunk at a time gets past a damaged chunk, and suits a very slow link.
   await inParallel(
     singles,
     PARALLEL_TRANSFERS,

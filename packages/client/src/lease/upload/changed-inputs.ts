@@ -1,6 +1,7 @@
 import type { Digest, FolderTree, SourceFile, TaskSpec } from "@dekuper/protocol";
+import { hasFirstFormatSaves } from "../../model/older-formats/save-format.ts";
 import type { InputDigests, KnownRun } from "../../model/run.ts";
-import { withInputLayoutOfRun } from "../../task/same-work.ts";
+import { packedAsFirstRelease } from "../../task/older-formats/first-release.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** Limits on the input digests in a run's record: the number of files, and the bytes that are reread to hash them. */
@@ -38,9 +39,8 @@ export async function changedInputs(
   const { spec, inputs } = task;
   const changed = changedRemoteInputs(spec, earlier.spec);
   if (inputs === undefined) return changed;
-  const same =
-    earlier.spec && (await withInputLayoutOfRun({ ...earlier, spec: earlier.spec }, task, signal)).inputs;
-  if (same && (await same.sealed(signal)).content === earlier.inputs?.content) return changed;
+  for (const tree of hasFirstFormatSaves(earlier) ? [inputs, packedAsFirstRelease(inputs)] : [inputs])
+    if ((await tree.sealed(signal)).content === earlier.inputs?.content) return changed;
   const isChanged = inputComparer(inputs, earlier, orderedAt);
   for (const file of inputs.files) if (await isChanged(file)) changed.push(file.path);
   return changed;

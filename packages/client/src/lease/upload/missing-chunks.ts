@@ -66,7 +66,7 @@ export class MissingChunks {
         const missing = new Set((await this.#links.ask(this.#node, "has", request, this.#signal)).missing);
         for (const [at, chunk] of page.entries()) answers.set(chunk, missing.has(at) ? "missing" : "stored");
       } catch {
-        // Nodes up to 0.5.0 lack the channel. The uploads themselves retry or report any other failure.
+        // The uploads themselves retry or report the failure.
         this.#signal?.throwIfAborted();
         this.#hasFailed = true;
       }

@@ -36,8 +36,6 @@ export interface Destination {
   readonly lease: LeaseRef;
   /** The volume's id on the destination node. */
   readonly id: Hex;
-  /** True if the node has the feature `saves`. */
-  readonly hasSaves: boolean;
 }
 
 type SeedContext = Destination & VolumeReaders & SendOptions;
@@ -51,31 +49,28 @@ export async function seedVolume(
   { sides, saves, parents }: VolumeHistory,
 ): Promise<VolumeStart> {
   const isHere = ({ id }: VolumeSnapshot) => id === to.id;
-  const told = to.hasSaves ? { parents } : {};
   const [only] = sides;
-  if (only === undefined) return told;
-  const older = to.hasSaves && saves.find((save) => isHere(save) && hasStamp(parents, stampOf(save)));
+  if (only === undefined) return { parents };
+  const older = saves.find((save) => isHere(save) && hasStamp(parents, stampOf(save)));
   if (sides.length === 1 && !only.hasConflicts && (isHere(only) || !older))
-    return { ...told, ...(await seedFromSnapshot(to, only)) };
+    return { parents, ...(await seedFromSnapshot(to, only)) };
   const merge = await mergeHeads(to, sides);
   const same = merge.equals.find(isHere) ?? (older ? undefined : merge.equals[0]);
   if (older && !same) merge.borrow(older, await readSnapshotIndex(to, older));
   const tree = merge.tree();
   const start = await (same ? seedFromSnapshot(to, same) : seedFromMerge(to, tree));
-  return { ...told, ...start, ...(conflictsIn(tree.index).length > 0 && { hasConflicts: true }) };
+  return { parents, ...start, ...(conflictsIn(tree.index).length > 0 && { hasConflicts: true }) };
 }
 
 const keyReferenceOf = ({ id, owner }: VolumeSnapshot) => ({ id, ...(owner && { owner }) });
 
 async function seedFromSnapshot(to: SeedContext, save: VolumeSnapshot): Promise<VolumeStart> {
-  const { links, node, lease, id, hasSaves, signal } = to;
+  const { links, node, lease, id, signal } = to;
   const { root } = save;
   if (root === undefined) return {};
   if (save.id !== id) await sendMissingChunks(to, (await readSnapshotTree(to, save))?.parts ?? []);
   else {
-    const request = { ...lease, id, ...(hasSaves && { root, isStart: true }) };
-    const { has } = await links.ask(node, "reuse", request, signal);
-    if (!hasSaves) return {};
+    const { has } = await links.ask(node, "reuse", { ...lease, id, root, isStart: true }, signal);
     if (has !== "1")
       throw new DekuperError("BLOB_NOT_FOUND", "The volume was saved again while it was read.");
   }
@@ -83,16 +78,14 @@ async function seedFromSnapshot(to: SeedContext, save: VolumeSnapshot): Promise<
 }
 
 /**
- * Sends a merged tree whose chunks keep their original encryption keys. A node of release 0.2.0 accepts only one key, so
- * this machine re-encrypts the other chunks for it.
+ * Sends a merged tree whose chunks keep their original encryption keys. This machine re-encrypts those whose keys
+ * exceed `MAX_MERGED_KEYS`.
  */
 async function seedFromMerge(to: SeedContext, { index, sources }: MergedTree): Promise<VolumeStart> {
   const byKey = [...Map.groupBy(sources, ({ id }) => id).values()].sort(
     (one, other) => other.length - one.length,
   );
-  const keys = byKey
-    .slice(0, to.hasSaves ? MAX_MERGED_KEYS : 1)
-    .map(([save]) => keyReferenceOf(save as VolumeSnapshot));
+  const keys = byKey.slice(0, MAX_MERGED_KEYS).map(([save]) => keyReferenceOf(save as VolumeSnapshot));
   const [main = { id: to.id }, ...others] = keys;
   const key = volumeKeyAt(to, { ...main, node: to.node });
   const numbers = new Map(index.parts.map((name, number) => [name, number]));
@@ -119,7 +112,11 @@ async function seedFromMerge(to: SeedContext, { index, sources }: MergedTree): P
 
 async function sendMissingChunks(to: SeedContext, parts: readonly (TreePart | UnnamedPart)[]): Promise<void> {
   const claim = (some: typeof parts) =>
-    reuseChunks(to, to.hasSaves ? some.flatMap((part) => ("name" in part ? part.name : [])) : [], true);
+    reuseChunks(
+      to,
+      some.flatMap((part) => ("name" in part ? part.name : [])),
+      true,
+    );
   const there = await claim(parts);
   const lacking = parts.filter((part) => !("name" in part && there.has(part.name)));
   await uploadChunks(to.links, to.node, to.lease, lacking, to);
@@ -134,14 +131,7 @@ const PARALLEL_REUSE_REQUESTS = 8;
  * has.
  */
 export async function reuseChunks(
-  {
-    links,
-    node,
-    lease,
-    id,
-    rank,
-    signal,
-  }: Omit<Destination, "hasSaves"> & SendOptions & Pick<TreePart, "rank">,
+  { links, node, lease, id, rank, signal }: Destination & SendOptions & Pick<TreePart, "rank">,
   names: readonly Digest[],
   isStart = false,
 ): Promise<Set<Digest>> {

@@ -17,8 +17,6 @@ export interface ProjectUploadContext {
   readonly key: SpendingKey;
   readonly otherKeys?: readonly Signer[] | undefined;
   readonly node: Address;
-  /** The features that the node supports. */
-  readonly features?: readonly string[] | undefined;
   readonly lease: LeaseRef;
   readonly task: Pick<PreparedTask, "spec" | "sealedSpec" | "inputs" | "borrowed" | "project">;
   readonly volumes: LeaseVolumes;
@@ -37,7 +35,7 @@ export async function sendProject(
   sending: ProjectUploadContext,
   options: SendOptions = {},
 ): Promise<LeaseVolumes> {
-  const { links, key, node, lease, task, volumes, features, isRerun } = sending;
+  const { links, key, node, lease, task, volumes, isRerun } = sending;
   const { signal } = options;
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
   const contents = inputChunksForLease(own?.tree, task.spec, lease.index);
@@ -58,7 +56,7 @@ export async function sendProject(
   await Promise.all(
     caches.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
   );
-  if (!task.project?.named.length || (isRerun && !features?.includes("saves"))) return volumes;
+  if (!task.project?.named.length) return volumes;
   for (let look = 1; ; look++) {
     try {
       return { ...volumes, named: await sendNamedVolumes(sending, task.project, options) };
@@ -90,7 +88,7 @@ async function sendNamedVolumes(
   project: Project,
   options: SendOptions,
 ): Promise<LeaseVolumes["named"]> {
-  const { key, node, features } = sending;
+  const { key, node } = sending;
   const only = namedVolumesOf(project);
   const unasked = project.silent?.filter((silent) => silent !== node);
   const survey = await surveyVolumes({ ...sending, only, unasked, signal: options.signal });
@@ -101,8 +99,7 @@ async function sendNamedVolumes(
     if (gone !== undefined) throw unreachableVolumeError(volume.name, { node: gone, provider: gone });
     const history = historyFromSurvey(survey, volume);
     const id = volumeKeyOf(key, node, volume).salt;
-    const hasSaves = features?.includes("saves") === true;
-    const start = await seedVolume({ ...sending, ...options, id, hasSaves }, history);
+    const start = await seedVolume({ ...sending, ...options, id }, history);
     const { savedAt } = history.sides[0] ?? {};
     const savedBy = history.sides.map(({ taskId }) => taskId);
     named.push({

@@ -9,7 +9,6 @@ import {
   type RunStatus,
 } from "@dekuper/protocol";
 import { Alarm } from "../../base/clock.ts";
-import { restoresFiles } from "../../data/restore.ts";
 import type { Duty, DutyType } from "../../model/conditions.ts";
 import {
   DRAINED_MESSAGE,
@@ -298,8 +297,6 @@ export class LeaseWatch {
     // The commands may have begun without the files that this machine has copied.
     if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
       await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });
-    if (isRestarted && !restoresFiles(lease))
-      await copies.preserve({ id: `${lease.taskId} ${lease.index} ${status.attempt}`, isRestored: false });
     await this.#guardSavedWork(status);
     await this.#sites.onAsked(this.#site, JSON.stringify(status) !== JSON.stringify(last));
     this.#logs.follow(status.workers.length);

@@ -12,7 +12,6 @@ import {
   plainText,
   type RunStatus,
 } from "@dekuper/protocol";
-import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 
@@ -136,7 +135,7 @@ type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "outpu
 
 /** Describes what the workers of a new attempt resume from. `before` is the last status of the previous attempt. */
 export function describeRestart(
-  lease: Partial<Pick<OrderedLease, "checkpoint" | "output" | "features">>,
+  lease: Partial<Pick<OrderedLease, "checkpoint" | "output">>,
   before: AttemptStatus,
   now: AttemptStatus,
 ): string {
@@ -144,8 +143,6 @@ export function describeRestart(
   const seen = before.phase === "running" ? [lease, before, now] : [lease, before];
   const hasCheckpoint = seen.some(({ checkpoint }) => checkpoint !== undefined);
   const hasFiles = seen.some(({ output }) => output !== undefined);
-  const isRestored = hasFiles && restoresFiles(lease);
-  const from = hasCheckpoint ? "the last checkpoint" : isRestored ? "their saved files" : "the beginning";
-  const lacks = hasFiles && !isRestored ? " This provider restores /output, but not the working folder." : "";
-  return `All workers start again from ${from}: attempt ${now.attempt}.${lacks}`;
+  const from = hasCheckpoint ? "the last checkpoint" : hasFiles ? "their saved files" : "the beginning";
+  return `All workers start again from ${from}: attempt ${now.attempt}.`;
 }

@@ -182,7 +182,6 @@ export async function planInheritance<Task extends PreparedTask>(
   });
   const spec = {
     ...task.spec,
-    needs: [...new Set([...(task.spec.needs ?? []), "inherit"])],
     inputBytes: task.spec.inputBytes - (task.inheritance?.bytes ?? 0) + bytes,
     inherits: {
       run: last.id,

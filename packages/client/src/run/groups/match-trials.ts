@@ -217,5 +217,5 @@ const beside = (path: string, name: string): string => path.replace(/[^/\\]*$/, 
 async function withName({ key }: AccountSigner, task: PreparedTask, name: string): Promise<PreparedTask> {
   if (task.spec.name === name) return task;
   const sealed = await encryptSpecForOrder(key, { ...task.spec, name }, task.prepaid);
-  return { ...task, ...sealed, asReleased: undefined };
+  return { ...task, ...sealed };
 }

@@ -2,16 +2,7 @@
  * What differs for a managed run in a lab. Its workstations belong to colleagues, so any of them may hold the run's key. There may
  * be only one, so the run may share it with its controller. And its queue may be long, while a controller cannot extend itself.
  */
-import {
-  costOf,
-  DekuperError,
-  type Lab,
-  MAX_RUN_SECONDS,
-  type Machine,
-  type Resources,
-  roomFor,
-  serialOf,
-} from "@dekuper/protocol";
+import { costOf, MAX_RUN_SECONDS, type Machine, type Resources, roomFor } from "@dekuper/protocol";
 import type { BucketPlan } from "./bucket.ts";
 
 const HOUR = 3_600;
@@ -20,14 +11,6 @@ const MAX_WAIT_SECONDS = 14 * 24 * HOUR;
 const BALANCE_SHARE = 20n;
 /** Checkpoints stop going to a bucket three hours before its URLs expire. */
 const URL_MARGIN_SECONDS = 3 * HOUR;
-
-/** A lab without a numbered network file still has an image whose controller cannot reach the founder. */
-export function requireUpgradedLab(lab: Lab): void {
-  if (serialOf(lab) > 0) return;
-  throw new DekuperError("VERSION_UNSUPPORTED", "This lab is too old for managed runs.", {
-    hint: "Ask its founder to upgrade it. Until then, leave this machine on while a run waits.",
-  });
-}
 
 interface BudgetFacts {
   /** The price of the dearest providers that would take the run. */

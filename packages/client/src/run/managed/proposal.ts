@@ -33,7 +33,7 @@ import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
 import { budgetMarginOf } from "./budget.ts";
 import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
-import { defaultBudgetOf, fitsBesideController, planQueueWait, requireUpgradedLab } from "./in-lab.ts";
+import { defaultBudgetOf, fitsBesideController, planQueueWait } from "./in-lab.ts";
 import { requireManageable } from "./manageable.ts";
 import { negotiateOvertime, planOvertime } from "./overtime.ts";
 
@@ -195,7 +195,6 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const only = (await Promise.all([task, ...others].map(candidatesOf))).reduce((common, nodes) =>
     common.filter((node) => nodes.includes(node)),
   );
-  if (network.lab !== undefined) requireUpgradedLab(network.lab);
   for (const one of [task, ...others]) requireManageable({ ...one, budget: task.budget }, only, isInLab);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({

@@ -64,7 +64,7 @@ function startOfFailure(lines: readonly string[]): number {
 /** Returns undefined if the command printed nothing, or only its steps. */
 export function lastErrorIn(log: string, incidents: readonly Incident[] = []): LastError | undefined {
   const all = linesOf(log);
-  const { isSetup } = observationsOf(incidents, log);
+  const { isSetup } = observationsOf(incidents);
   const lines = isSetup ? all : all.slice(startOfFailure(all));
   const own = lines.filter((line) => !OWN_NOTE.test(line) && !LAUNCHER_REPORT.test(line) && !STEP.test(line));
   const isRecent = (at: number): boolean => at >= own.length - RECENT_LINES;

@@ -29,7 +29,7 @@ const NO_GPU_ERROR =
   /Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are|deserialize object on a CUDA device|No supported gpu backend|no GPUs found|nvidia-smi(: (command )?not found|'$)|libcuda\.so\S* cannot open/;
 /** Python's own wording. A script that carries on without a module says more. */
 const MISSING_MODULE_ERROR = /No module named '?([A-Za-z]\w{0,40})(?:'?["')]*$|'\.)/;
-/** These name shared memory, so they also count without an incident, which agents up to 0.5.0 do not report. */
+/** These name shared memory, so they also count without an incident. */
 const SHARED_MEMORY_ERROR =
   /(insufficient|out of|unable to allocate) shared memory|unable to write to file <\/torch_|\/dev\/shm\/.*No space left/;
 /** Libraries often replace a proxy's answer with an error of their own. */
@@ -59,13 +59,7 @@ interface Evidence extends Pick<HostEvidence, "log" | "indexHosts"> {
 /** The size to advise depends on the task's resources. */
 type SharedMemoryShortage = { readonly kind: "shm" };
 
-/** Searches the end of a failed run's log for the cause. The last error counts. */
-export function shortageInLog(log: string, spec: LogSpec): Shortage | undefined {
-  const found = findShortage({ log, spec, incidents: [] });
-  return found?.kind === "shm" ? undefined : found;
-}
-
-/** Like `shortageInLog`, whose signature is public, but also uses what the pods have reported. */
+/** Finds the cause of a failure in the end of the log, and in what the pods have reported. The last error counts. */
 export function findShortage(evidence: Evidence): Shortage | SharedMemoryShortage | undefined {
   const { spec, incidents } = evidence;
   const { error, ...hosts } = readEvidence(evidence);
@@ -90,7 +84,7 @@ export function findShortage(evidence: Evidence): Shortage | SharedMemoryShortag
   // The log names no cause, so what the pods have observed decides.
   if (hasFilledSharedMemory(incidents)) return { kind: "shm" };
   const isSilent = !error?.isRecognized;
-  if (observed.isReported && observed.refused.length > 0 && (isSilent || NETWORK_WORDS.test(error.message)))
+  if (observed.refused.length > 0 && (isSilent || NETWORK_WORDS.test(error.message)))
     return orSetup(refusedHostShortage(hosts));
   const missing = incidents.findLast(
     (one) => one.kind === "not-run" && /^(not-found|no-path)$/.test(one.reason ?? ""),
@@ -104,15 +98,13 @@ export function findCauseOfHang(evidence: Evidence): HostShortage | SharedMemory
   const hosts = readEvidence(evidence);
   const last = hosts.lines.at(-1) ?? "";
   if (hasFilledSharedMemory(evidence.incidents) && SHARED_MEMORY_ERROR.test(last)) return { kind: "shm" };
-  return hosts.observed.isReported && hosts.observed.refused.length > 0
-    ? hostShortageAt(last, hosts)
-    : undefined;
+  return hosts.observed.refused.length > 0 ? hostShortageAt(last, hosts) : undefined;
 }
 
 function readEvidence({ log, spec: { network = [] }, incidents, indexHosts }: Evidence) {
   const error = lastErrorIn(log, incidents);
   const lines = error?.lines.filter((line) => !OWN_NOTE.test(line)) ?? [];
-  return { error, lines, log, network, indexHosts, observed: observationsOf(incidents, log) };
+  return { error, lines, log, network, indexHosts, observed: observationsOf(incidents) };
 }
 
 const hasFilledSharedMemory = (incidents: readonly Incident[]): boolean =>

@@ -98,6 +98,5 @@ export function withEmptyFolders(
     ...layout,
     // Each folder is listed after its subfolders.
     folders: [...free.reverse().map((path) => ({ path, mode: FOLDER_MODE })), ...folders],
-    asReleased: layout.asReleased ?? { files, links, folders },
   };
 }

@@ -5,8 +5,7 @@
  */
 
 import { below, normalizePath, parentsOf } from "@dekuper/project/files";
-import type { TaskWarning } from "@dekuper/protocol";
-import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
+import type { SourceFile, SourceFolder, TaskWarning } from "@dekuper/protocol";
 
 /** One item in an input. `path` is relative to the input. Entries with the same `source` refer to the same local file. */
 export type InputEntry = { readonly path: string; readonly source: string } & (
@@ -36,11 +35,6 @@ export interface InputLayout extends Required<Omit<SourceFolder, "metadata">> {
   readonly warnings: readonly TaskWarning[];
   /** The tokens in the files. */
   readonly tokens?: readonly string[];
-  /**
-   * The layout that release 0.1.0 would upload, with short paths only. Undefined if it is no different, or if that release
-   * could not run these inputs.
-   */
-  readonly asReleased?: SourceFolder;
 }
 
 /** A larger folder is aliased by one symlink instead of one per file, because each symlink uses a block of the worker's disk. */
@@ -131,8 +125,7 @@ export function layOutInputs(
     });
     tree.add({ place: second, entries }, second);
   }
-  const isReleased = !short.hasCollisions && ranks.size === 0 && short.size <= MANY_ENTRIES;
-  return { ...tree.folder(ranks), warnings, ...(isReleased && { asReleased: short.folder(ranks) }) };
+  return { ...tree.folder(ranks), warnings };
 }
 
 interface InputWithTwoPaths extends LocalInput {

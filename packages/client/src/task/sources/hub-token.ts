@@ -1,6 +1,6 @@
 /**
  * Decides who gets the Hugging Face token. Only the task does: the token is in the spec if the task's variables have it, and
- * otherwise the task needs a node that can download through links. Nothing that a node says or does can add it.
+ * otherwise the node downloads through links. Nothing that a node says or does can add it.
  */
 
 import {
@@ -13,18 +13,17 @@ import {
   type TaskFile,
   type TaskSpec,
 } from "@dekuper/protocol";
-import type { FoundOffer } from "../../model/offer.ts";
 
 export const LOGIN_HINT =
   "Run `hf auth login` with a token that may read it, or export HF_TOKEN. The token stays on this machine unless the task's variables have it.";
 export const SEND_TOKEN_HINT = msg`With \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}, the run's provider gets your token, and downloads the files itself.`;
 
 type Variables = Readonly<Record<string, string>>;
-type HubTask = { readonly spec: TaskSpec; readonly hubLogin?: object | undefined };
 
 /** Tells whether a provider may need the token: to download an input, or for `code` that reads it or can reach the Hub. */
 export function mayNeedHubToken(
-  task: Pick<HubTask, "hubLogin"> & {
+  task: {
+    readonly hubLogin?: object | undefined;
     readonly file: Pick<TaskFile, "network" | "env">;
     readonly envFiles?: { readonly values: Variables } | undefined;
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
@@ -70,11 +69,5 @@ export function withholdHubToken<Files extends { readonly values: Variables }>(
 }
 
 /** Tells whether a task has private inputs that a node can get only through links. */
-export const needsHubLinks = ({ needs }: Pick<TaskSpec, "needs">): boolean =>
-  needs?.includes("hub-links") === true;
-
-/** Tells whether a node will download a task's private inputs through links, before the order. */
-export const usesHubLinks = (
-  { spec, hubLogin }: HubTask,
-  { features }: Pick<FoundOffer, "features">,
-): boolean => needsHubLinks(spec) || (hubLogin !== undefined && features?.includes("hub-links") === true);
+export const needsHubLinks = ({ remoteInputs = [], env }: Pick<TaskSpec, "remoteInputs" | "env">): boolean =>
+  remoteInputs.some(needsToken) && !env.HF_TOKEN;

@@ -3,11 +3,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { FolderTree, type SourceFile, sealerOf, type TreeOptions } from "@dekuper/protocol";
+import { FolderTree, replicaOfVolume, type SourceFile, sealerOf, type TreeOptions } from "@dekuper/protocol";
 import { pad } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
-import { hasStaleVolumes, locateVolumes, projectOf } from "../../../src/data/volumes/project.ts";
+import { locateVolumes, projectOf } from "../../../src/data/volumes/project.ts";
 import { rankOffers } from "../../../src/lease/order/ranking.ts";
 import { openFindings } from "../../../src/model/findings.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
@@ -87,10 +87,12 @@ describe("a volume", () => {
       run: { leases: [{ taskId: order.taskId, node: here, index: 0, volumes }] },
     } as never as RunRecord;
     const searchWith = (savedAt?: number) => {
+      const save = { bytes: 1, taskId: order.taskId, savedAt, line: 1, number: 1, parents: {} };
       const copies = savedAt
-        ? [{ id: listed.id, label: listed.label, bytes: 1, taskId: order.taskId, savedAt }]
+        ? [{ ...save, id: listed.id, label: listed.label, replica: replicaOfVolume(listed.id) }]
         : [];
-      const [market, links] = [{ runs: async () => [order] }, { ask: async () => ({ volumes: copies }) }];
+      const answer = { volumes: copies, lines: 1, saves: [save] };
+      const [market, links] = [{ runs: async () => [order] }, { ask: async () => answer }];
       return { key, market, links, runs: { all: async () => [record.run] } } as never;
     };
     const findingsWith = async (savedAt?: number) => {
@@ -112,16 +114,6 @@ describe("a volume", () => {
       data,
     ]);
     assert.equal(await findingsWith(), "");
-  });
-
-  it("needs another machine than a kept one of release 0.2.0, if another run has saved it since", () => {
-    const lease = { taskId: pad("0x1"), features: ["volumes"], volumes: { named: [{ savedAt: 5 }] } };
-    const lacks = (taskId: string, savedAt: number, features = lease.features) =>
-      hasStaleVolumes({ ...lease, features } as never, { named: [{ newest: { taskId, savedAt } }] } as never);
-    assert.deepEqual(
-      [lacks(pad("0x0"), 5), lacks(pad("0x1"), 9), lacks(pad("0x2"), 9), lacks(pad("0x2"), 9, ["saves"])],
-      [false, false, true, false],
-    );
   });
 });
 

@@ -29,13 +29,6 @@ describe("a kept machine", () => {
     assert.equal(whyNot({ remoteInputs: [{ from: "hf://org/model@c0ffee", to: "model" }] }), "inputs");
   });
 
-  it("does not take a task that needs a feature which its node lacks", () => {
-    assert.equal(whyNot({ needs: ["split"] }), "need for a newer release");
-    const able = { ...run, leases: run.leases.map((lease) => ({ ...lease, features: ["split"] })) };
-    const task = { spec: { ...spec, needs: ["split"] }, secrets: run.secrets };
-    assert.equal(whyNotKept(able, task as unknown as PreparedTask), undefined);
-  });
-
   it("treats `interruptible: false` as the default", () => {
     assert.equal(whyNot({}, { choice: { interruptible: false } }), undefined);
     assert.equal(whyNot({}, { choice: { interruptible: true } }), "choice of providers");

@@ -1,6 +1,5 @@
-import { deepEqual, equal, match } from "node:assert/strict";
+import { equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { warningsOf } from "@dekuper/client";
 import type { EndReason } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import { preparationFailedError } from "../../../src/lease/order/no-provider.ts";
@@ -48,13 +47,6 @@ describe("a task before the hire", () => {
       describeCommand({ ...task, commandText: "login hf_abcdefgh\n\u001b[2Jls\n" }),
       "login ***\n\\x1b[2Jls",
     );
-  });
-
-  it("warns if it has secrets and a provider cannot mask them", () => {
-    const hired = [{ provider: "New", features: ["mask-secrets"] }, { provider: "Old" }];
-    deepEqual(warningsOf(task, hired.slice(0, 1)), []);
-    deepEqual(warningsOf({ spec }, hired), []);
-    match(warningsOf(task, hired)[0]?.message ?? "", /^The release at Old does not mask secrets: .*TOKEN/);
   });
 });
 

@@ -105,7 +105,7 @@ describe("the steps have begun again", () => {
 
 describe("a follower whose script starts from zero", () => {
   it("warns once, and sets the files aside before they are overwritten", async () => {
-    const run = aRun({ features: ["restore"] });
+    const run = aRun();
     const [best, first] = [await outputOf("epoch 52"), await outputOf("epoch 1")];
     const again = { attempt: 2, output: first, earlier: { attempt: 1, output: best, step: 52 } };
     const statuses = [

@@ -62,11 +62,11 @@ function prepare(inputs: readonly SourceFile[], more: object = {}): Promise<Prep
   return prepareTask({ file, network: aNetwork(), token, key, salt, inputs: { files: inputs } });
 }
 
-/** The record of a run of a task. Release 0.1.0 records neither features nor digests of files. */
+/** The record of a run of a task. Release 0.1.0 records no digests of files. */
 async function runOf({ spec, inputs }: PreparedTask, isReleased = false): Promise<Run> {
   const { root, content } = (await inputs?.sealed()) ?? {};
   const files = inputs && !isReleased && { files: await inputDigestsOf(inputs) };
-  const run = { ...aRun(isReleased ? {} : { features: ["restore"] }), spec };
+  const run = { ...aRun({ hasFirstFormatSaves: isReleased }), spec };
   return root && content ? { ...run, inputs: { root, content, ...files } } : run;
 }
 
@@ -128,20 +128,20 @@ async function found(task: PreparedTask & ResumableTask): Promise<Texts[]> {
 async function resume(task: PreparedTask, from: Omit<Parameters<typeof findSavedWork>[0], "key">) {
   const saved = await findSavedWork({ ...from, key });
   ok(saved !== undefined);
-  const resumed = await resumeTask({ market, links: gone, key, task, saved });
+  const resumed = await resumeTask({ market, key, task, saved });
   return { ...resumed, workers: await found(resumed.task) };
 }
 
 describe("resumeTask", () => {
   const script = filesOf({ "train.sh": "echo" });
 
-  it("gives each worker its files at their places, and asks for a provider that restores them", async () => {
+  it("gives each worker its files at their places", async () => {
     const workers = [{ "work/out/step": "5", log: "a" }, { "work/out/step": "6" }];
     const task = await prepare(script, { workers: 2 });
     const run = await runOf(task);
     const resumed = await resume(task, { run, links: await nodeWith(...workers) });
     deepEqual(resumed.workers, workers);
-    deepEqual([resumed.task.spec.needs, resumed.task.spec.after], [["restore"], run.taskId]);
+    equal(resumed.task.spec.after, run.taskId);
     deepEqual([resumed.facts.from, resumed.facts.files, resumed.facts.changedInputs], [run.taskId, 3, []]);
   });
 
@@ -187,6 +187,16 @@ describe("resumeTask", () => {
     const { workers, facts } = await resume(naming, { run, links });
     deepEqual(workers, [{ a: "5", b: "5" }]);
     match(facts.notes.join(), /All come back in \/output/);
+  });
+
+  it("leaves the files of another machine's run in /output, although the task never names it", async () => {
+    const { taskId, leases } = aRun();
+    const run = { taskId, leases: leases.map(({ taskId, index, node }) => ({ taskId, index, node })) };
+    const { workers, facts } = await resume(await prepare(script), {
+      run,
+      links: await nodeWith({ a: "5" }),
+    });
+    deepEqual([workers, facts.notes], [[{ a: "5" }], []]);
   });
 
   it("takes the copy at home if the node is gone, without files that a person changed or added", async () => {

@@ -24,22 +24,15 @@ import {
 } from "../../watch-builders.ts";
 
 const folder = scratchFolder();
-const restoring = { features: ["restore"] };
 const [first, second] = [await outputOf("5000"), await outputOf("1")];
 
 describe("restartWords", () => {
   const paused = { ...running, phase: "starting" } as const;
   const again = { ...running, attempt: 2 };
   for (const [what, lease, before, now, words] of [
-    ["nothing was saved", restoring, running, again, "the beginning: attempt 2."],
-    [
-      "only the new attempt has saved",
-      restoring,
-      paused,
-      { ...again, output: first },
-      "the beginning: attempt 2.",
-    ],
-    ["there are files", restoring, { ...paused, output: first }, again, "their saved files: attempt 2."],
+    ["nothing was saved", {}, running, again, "the beginning: attempt 2."],
+    ["only the new attempt has saved", {}, paused, { ...again, output: first }, "the beginning: attempt 2."],
+    ["there are files", {}, { ...paused, output: first }, again, "their saved files: attempt 2."],
     [
       "there is a checkpoint",
       {},
@@ -54,13 +47,6 @@ describe("restartWords", () => {
       again,
       "the last checkpoint: attempt 2.",
     ],
-    [
-      "the node is of release 0.1.0",
-      {},
-      { ...paused, output: first },
-      again,
-      "the beginning: attempt 2. This provider restores /output, but not the working folder.",
-    ],
   ] as const)
     it(`tells the truth if ${what}`, () =>
       equal(describeRestart(lease, before, now), `All workers start again from ${words}`));
@@ -68,17 +54,16 @@ describe("restartWords", () => {
 
 describe("the copy at home, when all workers start again", () => {
   /** Follows a run whose second attempt writes the file `a` again. */
-  async function follow(name: string, lease: object): Promise<string> {
+  async function follow(name: string): Promise<string> {
     const to = join(folder, name);
     const market = marketOf();
     let status: RunStatus = { ...running, output: first };
     const links = linksOf([], { ...outputs, ask: async () => status });
-    const leases = run.leases.map((each) => ({ ...each, ...lease }));
     for await (const event of watchRun({
       market,
       links,
       key,
-      run: { ...run, leases },
+      run,
       output: await folderSink(to),
     })) {
       if (event.kind !== "output") continue;
@@ -89,12 +74,8 @@ describe("the copy at home, when all workers start again", () => {
     return join(to, "earlier-1");
   }
 
-  it("moves aside if the node does not restore files", async () => {
-    equal(await readFile(join(await follow("released", {}), "output/a"), "utf8"), "5000");
-  });
-
-  it("is simply updated if the node does", async () => {
-    equal(existsSync(await follow("restoring", restoring)), false);
+  it("is simply updated", async () => {
+    equal(existsSync(await follow("restoring")), false);
   });
 });
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { costOf, type DekuperError, type RequestOf } from "@dekuper/protocol";
+import { costOf, type DekuperError, LOCAL_MARKET, type RequestOf } from "@dekuper/protocol";
 import { TrustSource } from "../../../src/chain/trust-source.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
 import { planQueueWait } from "../../../src/run/managed/in-lab.ts";
@@ -18,7 +18,6 @@ async function proposed({
   vCpus = 4,
   free = 100n * CREDIT,
   trials = 1,
-  serial = 1,
   maxDuration = Infinity,
   change = {} as Partial<PreparedTask>,
 } = {}) {
@@ -31,7 +30,7 @@ async function proposed({
       rates: { gpuHour: 0n, vCpuHour: 10_000n },
     },
   }));
-  const lab = { url: "https://gpu1:4443", certificate: "", founder, serial };
+  const lab = { url: "https://gpu1:4443", certificate: "", founder, serial: 1 };
   const market = {
     network: aNetwork({ images: { dekuper: busybox }, lab, endorsers: [{ address: founder }] }),
     nodes: async () => nodes,
@@ -42,7 +41,7 @@ async function proposed({
     requireRevision: async () => undefined,
   };
   const ask = async (_node: string, _kind: string, { envelope }: RequestOf<"offer">) => {
-    deepEqual(envelope.needs, ["lab-access"]);
+    ok(envelope.network?.includes(LOCAL_MARKET.host));
     return envelope.duration > maxDuration
       ? { refused: { reason: "too-long" } }
       : { workers: 1, ratePerHour: 10_000n, hasImage: true };
@@ -63,9 +62,6 @@ async function proposed({
 }
 
 describe("a managed run in a lab", () => {
-  it("is refused before any order if the founder has not upgraded", () =>
-    rejects(proposed({ serial: 0 }), { code: "VERSION_UNSUPPORTED", hint: /founder to upgrade/ }));
-
   it("needs neither a budget nor a named node, and shares the only workstation with its controller", async () => {
     const { controller, task, problem } = await proposed();
     deepEqual([problem, controller?.node, task.choice?.never], [undefined, address(1), undefined]);

@@ -55,7 +55,6 @@ describe("folders that git ignores", () => {
     deepEqual(foldersOf(found), EXPECTED);
     deepEqual(pathsOf(found), [".dekuperignore", ".gitignore", "saves/.gitkeep", "train.py"]);
     ok(found.leftOut.includes("out"));
-    deepEqual(foldersOf(found.asReleased ?? found), []);
   });
 
   it("are the same among picked files", async () => {

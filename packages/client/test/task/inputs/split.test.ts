@@ -10,7 +10,6 @@ import {
 } from "@dekuper/protocol";
 import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
-import { withRestoreFeatures } from "../../../src/data/restore.ts";
 import { sendTask } from "../../../src/lease/upload/inputs.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
 import { pinBucketInput } from "../../../src/node/bucket/inputs.ts";
@@ -82,15 +81,15 @@ describe("an input with `split`", () => {
     assert.deepEqual([links["data/a"], links["data/b"], links["data/e"]], [0, 1, undefined]);
   });
 
-  it("counts only the largest share for `storage`, all for the node's disk, and needs a feature", async () => {
+  it("counts only the largest share for `storage` and all for the node's disk", async () => {
     const [whole, split, alone] = [
       (await load({ workers: 2, inputs: [{ from: "sets/data", to: "d" }] })).task.spec,
       (await load({ workers: 2, inputs: [{ ...SPLIT, to: "d" }] })).task.spec,
       (await load({ inputs: [{ ...SPLIT, to: "d" }] })).task.spec,
     ];
     assert.deepEqual([whole.inputBytes, split.inputBytes], [43 * 4096, 23 * 4096]);
+    assert.deepEqual([whole.shareBytes, alone.shareBytes], [undefined, undefined]);
     assert.ok(leaseInputBytes(envelopeOf(split)) >= whole.inputBytes);
-    assert.deepEqual([whole.needs, split.needs, alone.needs], [undefined, ["split"], undefined]);
   });
 
   it("sends each provider only its own workers' parts, also one that takes over a site", async () => {
@@ -177,12 +176,12 @@ describe("a remote input", () => {
   for (const from of ["s3://a", "hf://datasets/org/a", `hf://org/a@${commit}`])
     it(`counts in the task's size, with \`split\` as one share: ${from}`, async () => {
       const [whole, split] = [await specOf(from), await specOf({ from, split: true })];
-      assert.deepEqual([whole.inputBytes, whole.shareBytes, whole.needs], [140_000, undefined, undefined]);
+      assert.deepEqual([whole.inputBytes, whole.shareBytes], [140_000, undefined]);
       assert.deepEqual(
-        [split.inputBytes, split.shareBytes, split.remoteInputs?.[0]?.split, split.needs],
-        [70_000, 70_000, 2, ["split-downloads", "split"]],
+        [split.inputBytes, split.shareBytes, split.remoteInputs?.[0]?.split],
+        [70_000, 70_000, 2],
       );
-      assert.equal((await specOf({ from, split: true }, 1)).needs, undefined);
+      assert.equal((await specOf({ from, split: true }, 1)).remoteInputs?.[0]?.split, undefined);
       await assert.rejects(specOf({ from, split: true }, 7), /6 files to split/);
       await assert.rejects(specOf({ from, split: true }, "2-4"), /one number with `split`/);
     });
@@ -198,17 +197,14 @@ describe("a remote input", () => {
   });
 });
 
-describe("a checkpoint beyond the limits of released nodes", () => {
-  it("needs a feature when its size is known, and gets a warning when only `storage` is", async () => {
-    const file = fileOf({ workers: 8, storage: "300Gi", checkpoints: "s3://a/b" });
+it("a task gets a warning only if its checkpoint can be too large for a bucket's objects", async () => {
+  const warningsWith = async (storage: string): Promise<string> => {
+    const file = fileOf({ workers: 8, storage, checkpoints: "s3://a/b" });
     const task = await prepareTask({ ...settings, file, bucketHost: "s3.example" });
-    assert.deepEqual(withRestoreFeatures(task.spec, false, 2e12).needs, ["bucket", "large-checkpoints"]);
-    assert.deepEqual(withRestoreFeatures(withRestoreFeatures(task.spec, false, 2e12), false, 5e11).needs, [
-      "bucket",
-    ]);
-    const warnings = (features: string[]) =>
-      warningsOf(task, [{ provider: "one", features }]).map(({ message }) => message);
-    assert.match(warnings(["bucket"]).join(), /one may not get a checkpoint of more than 512.0 GiB/);
-    assert.deepEqual(warnings(["bucket", "large-checkpoints"]), []);
-  });
+    return warningsOf(task, [{ provider: "one" }])
+      .map(({ message }) => message)
+      .join();
+  };
+  assert.equal(await warningsWith("300Gi"), "");
+  assert.match(await warningsWith("1000Gi"), /one may not get a checkpoint of more than 5.3 TiB/);
 });

@@ -6,11 +6,18 @@
  * far as some workstation has it together with those before it, and whatever is left over gets a warning.
  */
 
-import type { SourceFolder, TaskFile, TaskSpec, TaskWarning } from "@dekuper/protocol";
-import { MAX_SHARED_PATHS, MAX_TASK_FOLDERS, sharedFolderOf } from "@dekuper/protocol";
+import {
+  MAX_SHARED_PATHS,
+  MAX_TASK_FOLDERS,
+  type SourceFolder,
+  sharedFolderOf,
+  type TaskFile,
+  type TaskSpec,
+  type TaskWarning,
+  usesSlurm,
+} from "@dekuper/protocol";
 import { isSecret } from "../../base/is-secret.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { usesSlurm } from "../../command/slurm-detection.ts";
 import { commandOf } from "../../command/task-command.ts";
 import { readUsage } from "../usage.ts";
 import type { LabFolders, SharedLink, WorkstationPaths } from "./lab-folders.ts";

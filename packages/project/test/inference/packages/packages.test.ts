@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { unless } from "../../../../../test/lib/needs.ts";
-import { isSetupUnobserved, mustRepeatSetup } from "../../../../client/src/lease/order/repeat-setup.ts";
+import { mustRepeatSetup } from "../../../../client/src/lease/order/repeat-setup.ts";
 import { indexHostsOf } from "../../../../client/src/node/package-index.ts";
 import { projectFiles } from "../../../../client/src/node/project-files.ts";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
@@ -346,15 +346,6 @@ it("repeats a kept machine's installers always, and other lines after an edit of
   assert.deepEqual(
     ["pip install .", "pip install ./lib[x]", "pip install -e ."].map((line) => repeats(line, "lib/a.py")),
     [true, true, false],
-  );
-});
-
-it("knows when an older provider may skip the user's setup lines in silence", () => {
-  const isSilent = (setup: string, features: string[]) =>
-    isSetupUnobserved({ spec: { setup }, leases: [{ features }] } as never, { setup } as never);
-  assert.deepEqual(
-    [isSilent("make", []), isSilent("make", ["setup-inputs"]), isSilent("dekuper-install", [])],
-    [true, false, false],
   );
 });
 

@@ -83,8 +83,8 @@ describe("a task in a lab", () => {
   it("gets all folders, and needs only the paths that its command, variables and settings name", async () => {
     const plain = await load({ command: "ls" });
     assert.deepEqual(
-      [plain.spec.sharedFolders, plain.spec.sharedPaths, plain.spec.needs],
-      [["/mnt/data", "/srv/models"], undefined, undefined],
+      [plain.spec.sharedFolders, plain.spec.sharedPaths],
+      [["/mnt/data", "/srv/models"], undefined],
     );
     for (const task of [
       await load({ command: "ls /mnt/data/coco" }),
@@ -92,10 +92,7 @@ describe("a task in a lab", () => {
       await load({ command: "cat conf.yaml" }, { "conf.yaml": "root: /mnt/data/coco\n# old: /srv/models\n" }),
       await load({ command: "python3 a.py" }, { "a.py": 'open("/mnt/data/coco")' }),
     ]) {
-      assert.deepEqual(
-        [task.spec.sharedPaths, task.spec.needs, said(task)],
-        [["/mnt/data/coco"], ["shared-folders"], ""],
-      );
+      assert.deepEqual([task.spec.sharedPaths, said(task)], [["/mnt/data/coco"], ""]);
       assert.ok(rerunProblem({ ...task.spec, sharedPaths: undefined }, task.spec));
     }
   });

@@ -1,4 +1,3 @@
-/** The command at a provider of release 0.1.0, which stores no reason for a stop and masks no secrets. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import type { SimulatedNode } from "../../../frontend/test/simulated-node.ts";
@@ -6,11 +5,11 @@ import { MarketFixture } from "../market-fixture.ts";
 
 const market = new MarketFixture();
 
-describe("a provider of release 0.1.0", () => {
+describe("an ended run whose provider no longer knows it", () => {
   let node: SimulatedNode;
   market.attach();
   before(async () => {
-    node = await market.addNode("Old GPUs", 10_000n, { isReleased: true });
+    node = await market.addNode("Cheap GPUs", 10_000n);
   });
 
   it("remembers that the follower stopped an idle run, also after the node has forgotten it", async () => {
@@ -21,15 +20,8 @@ describe("a provider of release 0.1.0", () => {
     assert.match((await market.run(["show", "quiet"])).stdout, why);
   });
 
-  it("refuses a provider that does not mask secrets, and shows none itself", async () => {
-    const file = await market.task("secret", "login hf_abcdefgh", { env: ["HF_TOKEN"] });
-    const { stdout } = await market.run(["plan", file], { HF_TOKEN: "hf_abcdefgh" });
-    assert.match(stdout, /^error: The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
-    assert.doesNotMatch(stdout, /hf_abcdefgh/);
-  });
-
-  it("is named by `show` if it no longer answers for an ended run", async () => {
-    const gone = await market.addNode("Gone GPUs", 5_000n, { isReleased: true });
+  it("names the provider in `show` if it does not answer", async () => {
+    const gone = await market.addNode("Gone GPUs", 5_000n);
     await market.run(["run", await market.task("ended", "true")]);
     await gone.stop();
     assert.match((await market.run(["show", "ended"])).stdout, /^missing .*: no answer from Gone GPUs$/m);

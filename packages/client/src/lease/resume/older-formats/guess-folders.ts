@@ -1,7 +1,7 @@
-import { restoresFiles } from "../../data/restore.ts";
-import { entriesOf, mapTreeEntries, type SavedTrees } from "../../data/saved-tree.ts";
-import type { PreparedTask } from "../../task/task.ts";
-import type { SavedWork } from "./find-saved.ts";
+import { entriesOf, mapTreeEntries, type SavedTrees } from "../../../data/saved-tree.ts";
+import { hasFirstFormatSaves } from "../../../model/older-formats/save-format.ts";
+import type { PreparedTask } from "../../../task/task.ts";
+import type { SavedWork } from "../find-saved.ts";
 
 const OUTPUT_DIR_PATTERN = /(?<![\w.}/-])\/output\b|\bDEKUPER_OUTPUT_DIR\b/;
 /** The inputs to search for mentions of /output: scripts and configuration files of up to `MAX_BYTES`. */
@@ -20,8 +20,7 @@ export async function guessOriginalFolders(
   task: Pick<PreparedTask, "spec" | "inputs">,
 ): Promise<{ readonly outputs: SavedTrees; readonly isUnsure: boolean }> {
   const entries = outputs.flatMap((tree) => (tree ? entriesOf(tree.index) : []));
-  const isRecorded = run.leases.every((lease) => "features" in lease && restoresFiles(lease as object));
-  if (isRecorded || entries.length === 0 || entries.some(({ work }) => work))
+  if (!hasFirstFormatSaves(run) || entries.length === 0 || entries.some(({ work }) => work))
     return { outputs, isUnsure: false };
   if (await mentionsOutputDir(task)) return { outputs, isUnsure: true };
   const marked = outputs.map(
