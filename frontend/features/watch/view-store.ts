@@ -140,7 +140,7 @@ export class RunViewStore {
     };
     if (needsSupervisor(this.run)) await this.#supervise();
     const run = await this.reader.current();
-    void this.#readUsage(false);
+    void this.#readUsage();
     if (result) {
       const ended = result.status.ended ?? legacyEndReasonOf(this.#id);
       this.#update({ end: judgeEnd(await this.reader.end({ ...result.status, ended }), result) });
@@ -299,18 +299,17 @@ export class RunViewStore {
   async #sample(signal: AbortSignal): Promise<never> {
     for (;;) {
       const isRunning = this.view.status?.phase === "running";
-      if (isRunning) await this.#readUsage(true);
+      if (isRunning) await this.#readUsage();
       await pause(isRunning ? USAGE_POLL_INTERVAL_MS : METRICS_INTERVAL_MS, signal);
     }
   }
 
-  async #readUsage(isRunning: boolean): Promise<void> {
+  async #readUsage(): Promise<void> {
     const [lease] = (await this.reader.current()).leases;
     if (lease === undefined) return;
     if (this.view.usage === undefined) this.#update({ usage: await cachedUsage(this.#id, lease) });
     // If a later run has reused the machine, the provider reports the usage of that run.
-    if (!this.run.isSuperseded)
-      this.#update({ usage: await readUsage(this.reader.access, this.#id, lease, isRunning) });
+    if (!this.run.isSuperseded) this.#update({ usage: await readUsage(this.reader.access, this.#id, lease) });
     const gpu = this.view.usage?.gpu?.name;
     if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await persistEntry(this.#id, { gpu });
   }
@@ -320,11 +319,9 @@ export class RunViewStore {
     const { status, sites = [status], silentSince } = this.view;
     if (status === undefined || (status.result === undefined && silentSince !== undefined)) return;
     const run = await this.reader.current();
-    // Providers up to release 0.2.0, which report no `deletesAt`, delete a result one day after a full download.
-    const isHarmless = sites.every((site) => site?.result === undefined || site.deletesAt !== undefined);
     // Another client's kept machine may deliver a different result. On our own, the next run deletes the result anyway.
     const isKept =
-      (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
+      (status.keepsUntil === undefined || run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= MAX_CACHED_RESULT_BYTES;
     const sink = { ...listingSink(() => isKept), takesReceipt: true };
     const delivered = await this.reader.preview(status, sink).catch((error: unknown) => {

@@ -309,6 +309,7 @@ export {
 } from "./task/image.ts";
 export { type CounterKind, type CounterToken, tokenizeLogLine } from "./task/log-counters.ts";
 export { METRICS_FILE, type MetricPoint, readMetrics } from "./task/metrics.ts";
+export { requireKnownNeeds } from "./task/needs.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export type { RemoteInput } from "./task/remote-inputs.ts";
 export {

@@ -1,4 +1,5 @@
 /** What the command of each release has stored: its state folder, its results, and its orders on the chain. */
+
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -8,11 +9,24 @@ import { connect, type NodeDekuper, readTaskFile } from "@dekuper/client/node";
 import { specDigest } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { findNetwork } from "../../../cli/src/context/network-file.ts";
+import { restoreDataForLease } from "../../../packages/client/src/data/restore.ts";
+import { findSavedWork } from "../../../packages/client/src/lease/resume/find-saved.ts";
+import { resumeTask } from "../../../packages/client/src/lease/resume/resume-task.ts";
+import { hasFirstFormatSaves } from "../../../packages/client/src/model/older-formats/save-format.ts";
 import type { Run } from "../../../packages/client/src/model/run.ts";
+import { decodeRun, encodeRun } from "../../../packages/client/src/model/stored-run.ts";
+import { readInputs } from "../../../packages/client/src/node/inputs.ts";
 import { readInputsCopy } from "../../../packages/client/src/node/inputs-copy.ts";
 import { readOutputCopy } from "../../../packages/client/src/node/output-copy.ts";
+import { compareWork } from "../../../packages/client/src/run/namesakes.ts";
 import type { RunRecord } from "../../../packages/client/src/run/record.ts";
+import { copiesOf } from "../../../packages/client/src/run/saved-work.ts";
 import { revealRecord } from "../../../packages/client/src/run/secrets.ts";
+import {
+  encryptSpecForOrder,
+  type PreparedTask,
+  prepareTask,
+} from "../../../packages/client/src/task/task.ts";
 import { jsonHere } from "../../kit/in-process.ts";
 import { startOwnChain } from "../chain.ts";
 import { type Fixture, openFixture, TOKEN } from "../fixture.ts";
@@ -63,6 +77,23 @@ for (const release of releases)
       return [fixture.answer(line), await jsonHere({ stateDir: fixture.path("state") }, ...words)];
     }
 
+    /** Builds today's task from one of the release's task files. */
+    async function taskOf(name: string, salt?: Hex): Promise<PreparedTask> {
+      const { market, key } = dekuper.account.access();
+      const file = await readTaskFile(fixture.path("project", `${name}.yaml`));
+      const [inputs, token] = await Promise.all([readInputs(file, fixture.path("project")), market.token()]);
+      return prepareTask({
+        file,
+        inputs,
+        network: market.network,
+        token,
+        key,
+        salt,
+        env: { TOKEN },
+        project: "p",
+      });
+    }
+
     it("has a record of each run, with the spec that was ordered", () => {
       // A record stores no secret in the clear.
       const digestOf = ({ spec }: Run): Hex =>
@@ -99,6 +130,60 @@ for (const release of releases)
       assert.deepEqual(
         contentOf(join(folder, "output")),
         contentOf(fixture.path("project", "active-checkpoint/output")),
+      );
+    });
+
+    it("knows the format of each run's saves, also after writing the record again", () => {
+      const runs = records.flatMap(({ run }) =>
+        run ? [run, decodeRun(encodeRun(run)) ?? assert.fail()] : [],
+      );
+      assert.deepEqual([...new Set(runs.map(hasFirstFormatSaves))], [!isAtLeast(release, "0.2.0")]);
+    });
+
+    it("orders a stored spec again without the needs that a node would decline", async () => {
+      for (const { spec } of records.flatMap(({ run, task }) => [run ?? [], task ?? []].flat())) {
+        const { needs: _, ...rest } = spec;
+        assert.deepEqual((await encryptSpecForOrder(keyOf(fixture), spec, 60)).spec, rest);
+      }
+    });
+
+    it("recognizes the task of a finished run, and no other", async () => {
+      const done = records.find(({ name }) => name === "done");
+      const task = await taskOf("done");
+      const other = { ...task, spec: { ...task.spec, command: ["true"] } };
+      assert.equal(await compareWork(dekuper.account, done, task), "same");
+      assert.equal(await compareWork(dekuper.account, done, other), "changed");
+    });
+
+    it("resumes an active run from the local copies, with each file in its folder", async () => {
+      const { market, key } = dekuper.account.access();
+      const run = active.run ?? assert.fail();
+      const saved =
+        (await findSavedWork({
+          key,
+          run,
+          ...copiesOf(dekuper.account, { ...active, folder: fixture.path("project", "active") }),
+        })) ?? assert.fail();
+      const { task, facts } = await resumeTask({
+        market,
+        key,
+        saved,
+        task: await taskOf("active", saved.salt),
+      });
+      assert.deepEqual([task.spec.needs, facts.changedInputs], [undefined, []]);
+      const { checkpoint, output, parts } = await restoreDataForLease(task, 0);
+      const read = (name: Hex) => (parts.find((part) => part.name === name) ?? assert.fail()).seal();
+      for (const [bundle, folder] of [
+        [checkpoint, "active-checkpoint"],
+        [output, "active"],
+      ] as const)
+        assert.deepEqual(
+          contentOf(join(await decrypt(key, bundle ?? assert.fail(), read), "output/model")),
+          contentOf(fixture.path("project", folder, "output/model")),
+        );
+      assert.deepEqual(
+        task.restore?.outputs[0]?.index.files.filter(({ work }) => work),
+        [],
       );
     });
 

@@ -26,7 +26,6 @@ export { layOutPicked, pickedProject } from "../task/picked-inputs.ts";
 export { describeCommand, describeSetup, sanitizeForDisplay } from "../task/preview.ts";
 export { goalOf, rankTrials } from "../task/ranking.ts";
 export { describeHubRefusal, type HubLogin } from "../task/sources/hub-files.ts";
-export { usesHubLinks } from "../task/sources/hub-token.ts";
 export type { PreparedTask } from "../task/task.ts";
 export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf } from "../task/trials.ts";
 export type { RunNotification } from "../task/webhook.ts";

@@ -7,10 +7,10 @@ import {
   type TaskFile,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { hasFirstFormatSaves } from "../model/older-formats/save-format.ts";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";
 import { createInputTrees } from "../task/input-trees.ts";
-import { withInputLayoutOfRun } from "../task/same-work.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
@@ -48,7 +48,10 @@ export async function adoptTask(
 ): Promise<RunRecord> {
   const { id, run } = record;
   if (run === undefined) return record;
-  const task = await withInputLayoutOfRun(run, given);
+  // Without a project, the inputs are packed as release 0.1.0 packed them.
+  const isRepacked =
+    hasFirstFormatSaves(run) && (await given.inputs?.sealed())?.content !== run.inputs?.content;
+  const task = isRepacked ? { ...given, project: undefined } : given;
   const { inputs } = task;
   if (inputs !== undefined)
     await copyInputsOrReport(account, record, () => account.host.files.saveInputs(id, inputs.folder));

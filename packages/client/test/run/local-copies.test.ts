@@ -39,7 +39,7 @@ async function machine(t: TestContext) {
   const add = async (number: number, kind?: "succeeded" | "stopped", more: Partial<RunRecord> = {}) => {
     const taskId = idOf(number);
     const spec = aSpec({ salt: taskId, env: { HF_TOKEN: "hf_secret" } });
-    const run = { ...aRun({ taskId, features: ["previous-checkpoint"] }), taskId, consumer, spec };
+    const run = { ...aRun({ taskId }), taskId, consumer, spec };
     const end = kind && { kind, words: "", at: began, reached: { step: 20, seconds: 1 } };
     const ended = end && { end, isClosed: true, isDelivered: true };
     const fields = { id: taskId, consumer, name: "train", createdAt: began * 1000 + number, run };

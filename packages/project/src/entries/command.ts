@@ -5,11 +5,10 @@ export {
   withoutInstaller,
   withRebuild,
 } from "../command/installer.ts";
-export { interpreterPrefixFor } from "../command/interpreter.ts";
-export { type FeatureWarning, olderSlurmWarnings } from "../command/older-slurm.ts";
+export { interpreterPrefixFor, scriptCommand } from "../command/interpreter.ts";
 export { allowlistEntryFor } from "../command/possible-network.ts";
 export { SCRIPT_EXTENSION } from "../command/script-search.ts";
-export { SLURM_EXTENSION, usesSlurm } from "../command/slurm-detection.ts";
+export { SLURM_EXTENSION } from "../command/slurm-detection.ts";
 export {
   findCommandSources,
   importsDekuperTorch,

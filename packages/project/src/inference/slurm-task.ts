@@ -7,6 +7,7 @@ import {
   DekuperError,
   isVariableName,
   MIN_TRAINING_SIZE,
+  SBATCH_COMMAND,
   slugify,
   type TaskFile,
   taskFileSchema,
@@ -16,7 +17,6 @@ import { baseNameOf, joinPaths, normalizePath, relativePathFrom } from "../base/
 import { shellQuoted } from "../base/shell-syntax.ts";
 import { interpreterPrefixFor, shebangOf } from "../command/interpreter.ts";
 import { findReachableSources, isShellSource, type ProjectSource } from "../command/script-search.ts";
-import { SBATCH_COMMAND } from "../command/slurm-detection.ts";
 import { skippedActivations } from "../slurm/activations.ts";
 import { allocationOf } from "../slurm/allocation.ts";
 import {

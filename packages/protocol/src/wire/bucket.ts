@@ -10,16 +10,13 @@ import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { bundleInfoSchema, snapshotInfoSchema } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
-/** The maximum number of slots (numbered bucket objects) on nodes with the `large-checkpoints` feature. */
+/** The maximum number of slots (numbered bucket objects). */
 export const MAX_BUCKET_SLOTS = 8_192;
 /** The first two slots hold the manifests of the last two saves. The other slots hold packs, which are concatenated encrypted chunks. */
 export const MANIFEST_SLOTS = 2;
 /** Maximum size of a pack of chunks. S3 accepts at most 5 GB in one request. */
 export const MAX_PACK_BYTES = 4 * 2 ** 30;
-/**
- * Maximum number of encrypted chunks in a manifest, enough to list three million data chunks. Older clients read only
- * single-chunk manifests.
- */
+/** Maximum number of encrypted chunks in a manifest, enough to list three million data chunks. */
 export const MAX_MANIFEST_PARTS = 32;
 /**
  * The slots to reserve per full pack of checkpoint data: four for the second-to-last checkpoint, whose packs may be only a

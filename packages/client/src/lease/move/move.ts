@@ -5,7 +5,6 @@ import {
   endedBecause,
   inTaskFile,
   isDekuperError,
-  lacksFeatures,
   leaseSeconds,
   loadingSeconds,
   msg,
@@ -81,12 +80,6 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
         hint: msg`The run continues where it is. ${onCommandLine("Copy files with `dekuper cp`, and move", "Move")} it when there is room.`,
         retryable: true,
       },
-    );
-  if (status.attempt > 0 && status.attempts === undefined && !old.features?.includes("move"))
-    throw lacksFeatures(
-      "node",
-      ["move"],
-      msg`Stop the run, and resume elsewhere${onCommandLine(" with `dekuper run TASK --resume`")}.`,
     );
   const options = { ...given, task: await requireUnchangedTask(given) };
   // The next snapshot is about as large as the last. It is copied to the new node, and then between that node's workers.

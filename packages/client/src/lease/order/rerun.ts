@@ -3,7 +3,6 @@ import {
   DekuperError,
   formatAmount,
   handOverSeconds,
-  missingFeatures,
   msg,
   type Refusal,
   refusalWords,
@@ -14,7 +13,6 @@ import {
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { maxOrderCostOf } from "../../chain/runs.ts";
-import { hasStaleVolumes } from "../../data/volumes/project.ts";
 import { isSameProviderChoice } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import {
@@ -71,12 +69,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
       ? "resources"
       : undefined) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
-    // A rerun skips the offer request, where a node would normally decline a feature that it lacks, so check features here.
-    (missingFeatures(spec.needs, [...(lease.features ?? []), ...(run.spec.needs ?? [])]).length === 0
-      ? undefined
-      : "need for a newer release") ??
     (isSameProject ? undefined : "project") ??
-    (hasStaleVolumes(lease, project) ? "volumes" : undefined) ??
     (isSameProviderChoice(choice, run.choice) ? undefined : "choice of providers") ??
     (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
   );
@@ -104,14 +97,14 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     throw cannotReuseError({ reason: "other-pods", has: problem });
   await trustOf(options).require(kept.node, choice);
   const task = await fitToProviders(key, options.task, 1, run.spec.workers, keptWorkerSize(run));
-  const { node, provider, features, taskId, index } = kept;
+  const { node, provider, taskId, index } = kept;
   const lease = { taskId, index };
   const sending = {
     signal,
     onProgress: (sent: number, total: number) =>
       onProgress?.({ step: "sending", node, provider, sent, total }),
   };
-  const to = { ...options, links, node, features, lease, task, isRerun: true };
+  const to = { ...options, links, node, lease, task, isRerun: true };
   const volumes = kept.volumes && (await sendProject({ ...to, volumes: kept.volumes }, sending));
   if (volumes === undefined) await sendTask(links, node, lease, task, sending);
   const [inputs, start] = await Promise.all([

@@ -26,9 +26,7 @@ import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
-import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import { defaultMarginOf, totalRateOf } from "./limits.ts";
 import { firstToBeFree } from "./no-provider.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -78,7 +76,7 @@ export async function requireUnchangedTask(
   const runs = { all: async () => [run] };
   const unasked = lost && options.links.isSilent(lost) ? [lost] : [];
   const search = { ...options, runs, lost, unasked };
-  const task = await locateVolumes(await withInputLayoutOfRun(run, options.task, signal), search);
+  const task = await locateVolumes(options.task, search);
   const tree = await task.inputs?.sealed(signal);
   const isSame =
     tree?.content === run.inputs?.content && storageFingerprint(task) === storageFingerprint(run);
@@ -141,10 +139,12 @@ export async function planSuccessor(
   // Inherited files have other trees once they come from the user's copy.
   const { inherits, runInputs } = task.spec;
   return {
-    spec: withCompatibleTorch(
-      { ...spread, ...(inherits && runInputs && { runInputs }), duration, after: predecessorOf(run, old) },
-      run.leases,
-    ),
+    spec: {
+      ...spread,
+      ...(inherits && runInputs && { runInputs }),
+      duration,
+      after: predecessorOf(run, old),
+    },
     limits: {
       budget,
       rateCap: remainingLimit(task.rateCap, totalRateOf(going)),

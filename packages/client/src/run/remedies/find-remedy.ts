@@ -93,7 +93,7 @@ async function setupRemedy(failure: Failure): Promise<Remedy> {
     (error && (await packageRemedy({ error: error.lines.join("\n") }, cause, failure)));
   // One more Python package does not help an installation that fails.
   if (found?.setting?.name === "apt") return found;
-  const { refused } = observationsOf(failure.incidents, error?.lines.join("\n") ?? "");
+  const { refused } = observationsOf(failure.incidents);
   const privateHost = refused.find(({ reason }) => reason === "private");
   if (privateHost !== undefined) return unreachableHostRemedy("The setup", privateHost, true, failure.isLab);
   if (CONNECTION_FAILURE.test(error?.message ?? "") || refused.some(({ reason }) => reason !== "unlisted"))

@@ -113,7 +113,6 @@ export async function replaceLostProvider(
   const wasTakenBack = isTakenBack(record.vacancies[leaseKey(leaseAt(run, site))]?.kind);
   if (isFirstTry) {
     const hasCheckpoint = hasOwnCheckpoint || task.restore?.checkpoints.flat().some(Boolean);
-    // Whether the files can be restored depends on the next provider.
     const from = hasCheckpoint
       ? " from the last checkpoint"
       : hasFiles || task.bucket
@@ -148,7 +147,7 @@ function describeRestoredFiles({ provider, checkpoint, output }: OrderedLease): 
   if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
   const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
   return (
-    `${provider} cannot restore the working folder and /output, so the command starts ${from}. ` +
+    `${provider} has got no saved files for the working folder and /output, so the command starts ${from}. ` +
     "Files that it writes again are kept in the result folder, below earlier-*."
   );
 }

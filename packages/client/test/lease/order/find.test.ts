@@ -15,7 +15,7 @@ import { type NodeRow, sampleNodes } from "../../../src/chain/nodes.ts";
 import { noProviderError } from "../../../src/lease/order/no-provider.ts";
 import type { ProviderChoice } from "../../../src/model/provider-choice.ts";
 import { describeWait } from "../../../src/run/waiting.ts";
-import { ignoredSignalWarnings, shortNoticeWarnings } from "../../../src/task/fit-warnings.ts";
+import { shortNoticeWarnings } from "../../../src/task/fit-warnings.ts";
 import { address, aNetwork, aSpec } from "../../builders.ts";
 import { anOffer } from "../../operator.ts";
 
@@ -124,13 +124,6 @@ describe("an interruptible node", () => {
     deepEqual(warnings({ grace: 30 }), []);
     match(warnings({ longGrace: 600 })[0]?.message ?? "", /p0 gives 2m of notice/);
   });
-});
-
-it("a provider that cannot send a Slurm script's signal is named in a warning", () => {
-  const spec = aSpec({ grace: 90, signal: { name: "SIGUSR1", leadSeconds: 90 } });
-  deepEqual(ignoredSignalWarnings(spec, { provider: "p0", features: ["slurm", "signal"] }), []);
-  const [warning] = ignoredSignalWarnings(spec, { provider: "p0", features: ["slurm"] });
-  match(warning?.message ?? "", /p0 cannot send SIGUSR1@90s.*SIGTERM at the time limit/);
 });
 
 describe("a full market", () => {
