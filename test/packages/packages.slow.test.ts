@@ -54,7 +54,10 @@ describe("the npm packages", () => {
       "--arch",
       "amd64",
     ]);
-    await install(app, ...packed("dekuper", "dekuper-client", "dekuper-protocol"));
+    await install(
+      app,
+      ...packed("dekuper", "dekuper-client", "dekuper-project", "dekuper-protocol", "dekuper-tune"),
+    );
     nodes.set("22", await installNode(OLDER_NODE, join(folder, "older")));
     market = await startLocalMarket();
     provider = await startSimulatedNode(market, { name: "Test GPUs", machines: [h100] });
@@ -94,10 +97,10 @@ describe("the npm packages", () => {
   });
 
   it("have types that a browser's program compiles with", async () => {
-    const program = `import { createMarket, type MarketNode } from "@dekuper/client";
-import { networkSchema } from "@dekuper/protocol";
-export const nodes = (file: unknown): Promise<readonly MarketNode[]> =>
-  createMarket({ network: networkSchema.parse(file) }).nodes();
+    const program = `import { connect, createMarket, inferTask, type RunOverview } from "@dekuper/client";
+export const infer: (request: Parameters<typeof inferTask>[0]) => Promise<{ file: { name: string } }> = inferTask;
+export const runs = async (network: unknown, key: string): Promise<readonly RunOverview[]> =>
+  (await connect({ network, key })).list();
 export const wrong: number = createMarket;\n`;
     await writeFile(join(folder, "app", "page.ts"), program);
     const compiler = join(root, "node_modules", "typescript-7", "bin", "tsc");

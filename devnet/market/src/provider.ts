@@ -122,7 +122,6 @@ export async function startDaemon(
       ...["node", "start", "--yes", "--config", join(nodeDir, "node.yaml")],
     ],
     logFile: join(nodeDir, "daemon.log"),
-    // Not in node.yaml, which a daemon of release 0.1.0 would refuse.
     // The pods and all providers share one disk here, as they share the cores.
     env: {
       DEKUPER_ORACLE_SELF_TEST: String(!isSimulated && !network.light),

@@ -118,14 +118,14 @@ class PeerStatus:
     hears: Mapping[str, str]
     """The peers that this process can reach directly, as a map from their origin ID to their phase."""
     is_ending: bool = False
-    """Whether the process has made its last step, so that `steps` is final. Releases up to 0.5.0 do not report it."""
+    """Whether the process has made its last step, so that `steps` is final."""
 
     @classmethod
     def parse(cls, fields: dict[str, Any]) -> PeerStatus:
         version = Version.parse(fields["version"])
         forgotten = _parse_counts(fields["forgotten"])
         hears = dict(fields["hears"])
-        is_ending = bool(fields.get("is_ending"))
+        is_ending = bool(fields["is_ending"])
         return cls(str(fields["origin"]), version, forgotten, fields["phase"], int(fields["steps"]), hears, is_ending)
 
     def to_json(self) -> dict[str, Any]:
