@@ -78,7 +78,7 @@ After a lost pod, a change of provider or \`--resume\`, each worker finds its sa
 
 ## A full disk
 
-\`df\` shows the machine's disk, and writes do not fail at your limit. Instead, once the task's files exceed \`storage\`, including caches and packages, the command gets SIGTERM and the run fails.
+\`df\` shows the machine's disk, and writes do not fail at your limit. Instead, once the task's files exceed \`storage\`, including caches and packages, the command [is signalled](long-runs.md#signals) and the run fails.
 To save its work, it may write as much as \`storage\` again (at least ${diskFullGraceMiB({ storageMiB: 0 })} MiB, at most ${diskFullGraceMiB({ storageMiB: Number.MAX_SAFE_INTEGER }) / 1024} GiB) before it is killed.
 
 If a pod suddenly exceeds the \`storage\` of all workers by ${STORAGE_HEADROOM_MIB / 1024} GiB, as with one huge \`fallocate\`, Kubernetes deletes it, and only earlier copies come back.
