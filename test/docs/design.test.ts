@@ -8,7 +8,6 @@ import {
   UNREACHABLE_WORKER_TIMEOUT_MS,
 } from "../../oracle/src/cluster/workers/liveness.ts";
 import { FAST_SCALE_DOWN_DELAY_SECONDS, SCALE_DOWN_DELAY_SECONDS } from "../../oracle/src/leases/plan/run.ts";
-import { DEFAULT_PEER_LIMITS } from "../../oracle/src/peers/options.ts";
 import { MAX_PART_BYTES } from "../../packages/protocol/src/index.ts";
 import { PRESENCE_TIMEOUT_MS } from "../../packages/protocol/src/wire/heartbeat.ts";
 import { files, read } from "./checkout.ts";
@@ -38,10 +37,7 @@ describe("the design pages", () => {
   });
 
   it("have the code's limits of heartbeats", () => {
-    const phrases = [
-      `${PRESENCE_TIMEOUT_MS / 1_000} seconds with 20 nodes`,
-      `Above ${DEFAULT_PEER_LIMITS.releasedBeatNodes} nodes`,
-    ];
+    const phrases = [`${PRESENCE_TIMEOUT_MS / 1_000} seconds with 20 nodes`];
     assert.deepEqual(missingIn("docs/internals/networks.md", phrases), []);
   });
 

@@ -20,6 +20,7 @@ const GAPS: Readonly<Record<BoardGap, string>> = {
   unreachable: "It does not answer.",
   "not-allowed": "It shows its runs only to members.",
   "no-queue": "It keeps no queue.",
+  "other-protocol": "Its release does not work with this app.",
 };
 
 type NodeName = (node: Address) => string;

@@ -23,15 +23,16 @@ const OWN_EXPLANATIONS: Partial<Record<ErrorCode, { cause: string; remedy: strin
     remedy:
       "Read its log with `kubectl logs -n dekuper-system deploy/dekuper`. If it is running, `dekuper node doctor` tests its ports.",
   },
-  VERSION_UNSUPPORTED: {
-    cause: "The daemon's release does not work with this console.",
-    remedy: "Upgrade the node. Until then, use `dekuper node status` on its cluster.",
-  },
 };
 
 /** Explains a failed request to a daemon. The errors' usual hints are written for consumers. */
 export function ConsoleError({ error }: { error: Error | null }) {
   if (error === null) return null;
   if (!isDekuperError(error)) return <ErrorNotice error={error} />;
+  if (error.code === "VERSION_UNSUPPORTED") {
+    const fix = error.details.upgrade === "this" ? "Open the app of the node's release" : "Upgrade the node";
+    const remedy = `${fix}. Until then, use \`dekuper node status\` on its cluster.`;
+    return <Finding alert tone="bad" cause={error.message} remedy={remedy} />;
+  }
   return <Finding alert tone="bad" {...(OWN_EXPLANATIONS[error.code] ?? { cause: error.message })} />;
 }

@@ -12,6 +12,7 @@ import {
   HEARTBEAT_INTERVAL_MS,
   isDekuperError,
   nodeRegistryAbi,
+  PROTOCOL,
   registryPublicKey,
 } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual, zeroAddress } from "viem";
@@ -217,7 +218,15 @@ export class NodeAnnouncer {
           if (cluster !== undefined) this.deps.onMachines?.(cluster.machines.length > 0);
           const { address: node } = account;
           const state = { ...capacity.load(), health: this.deps.health() };
-          await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...state });
+          await peer.publishHeartbeat({
+            version: 1,
+            protocol: PROTOCOL,
+            node,
+            instanceId,
+            seq,
+            issuedAt,
+            ...state,
+          });
         }
       } catch (error) {
         log.debug({ error: errorFields(error) }, "heartbeat-not-sent"); // The next heartbeat is due in two seconds.

@@ -26,7 +26,7 @@ export function serveChunkUpload({ store, policy, count, memory }: ChunkHandlerD
     if ((await store.add(pin, [digest])).length > 0) {
       await policy.grant(owner, request, size);
       await withMemorySlot(memory, owner, call, async (place) => {
-        await stream.writeFrame(encodeAnswer("put", { isThere: false }, stream));
+        await stream.writeFrame(encodeAnswer("put", { isThere: false }));
         const part = new Uint8Array(size);
         let at = 0;
         for await (const bytes of stream.bytes(size, caller.signal)) {
@@ -39,7 +39,7 @@ export function serveChunkUpload({ store, policy, count, memory }: ChunkHandlerD
         await store.put(pin, digest, part);
       });
     }
-    await stream.writeFrame(encodeAnswer("put", { isThere: true }, stream));
+    await stream.writeFrame(encodeAnswer("put", { isThere: true }));
   };
 }
 
@@ -50,7 +50,7 @@ export function serveChunkDownload({ store, count, memory }: ChunkHandlerDeps) {
     const reader = caller.consumer ?? "0x";
     await withMemorySlot(memory, reader, call, async (place) => {
       const part = await store.read(digest, { prefix: readablePinPrefix(reader) });
-      await stream.writeFrame(encodeAnswer("get", { size: part.length }, stream));
+      await stream.writeFrame(encodeAnswer("get", { size: part.length }));
       try {
         for (let from = 0; from < part.length; from += BYTES_PER_WRITE) {
           const bytes = part.subarray(from, from + BYTES_PER_WRITE);

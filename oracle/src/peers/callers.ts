@@ -1,4 +1,4 @@
-import { DekuperError, isNewerRelease, linkSigner, type RequestOf } from "@dekuper/protocol";
+import { DekuperError, linkSigner, type RequestOf } from "@dekuper/protocol";
 import type { PeerId } from "@libp2p/interface";
 import type { Address } from "viem";
 import type { TrustLevel } from "./limits/pools.ts";
@@ -10,8 +10,6 @@ const CUSTOMER_STATUS_TTL_MS = 15_000;
 
 interface PeerSession {
   readonly consumer: Address;
-  /** True if the client has features that this Dekuper version lacks. */
-  readonly isNewer: boolean;
   isCustomer: boolean;
   lookedAt: number;
   looking?: Promise<void>;
@@ -30,15 +28,11 @@ export class PeerSessions {
   }
 
   /** Signs a peer in as a consumer. Throws `NOT_ALLOWED` unless the consumer's key has signed the peer id. */
-  async hello(
-    peer: PeerId,
-    { consumer, signature, features }: RequestOf<"hello">,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async hello(peer: PeerId, { consumer, signature }: RequestOf<"hello">, signal: AbortSignal): Promise<void> {
     if ((await linkSigner(this.context.deployment, peer.toString(), signature)) !== consumer)
       throw new DekuperError("NOT_ALLOWED", `The link's signature is not one of ${consumer} for this peer.`);
     if (signal.aborted) return; // The peer may have disconnected, and then its session would never be deleted.
-    const link = { consumer, isNewer: isNewerRelease(features), isCustomer: false, lookedAt: 0 };
+    const link = { consumer, isCustomer: false, lookedAt: 0 };
     this.links.set(peer.toString(), link);
     void this.look(peer, link);
   }
@@ -57,11 +51,6 @@ export class PeerSessions {
     const link = this.links.get(peer.toString());
     if (link !== undefined) await this.look(peer, link);
     return link?.isCustomer === true;
-  }
-
-  /** Tells whether a peer has reported that it runs a newer Dekuper version. */
-  isNewer(peer: PeerId): boolean {
-    return this.links.get(peer.toString())?.isNewer === true;
   }
 
   /** Returns a peer's trust level, and the account or host that its usage is counted against. */

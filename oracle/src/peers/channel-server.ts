@@ -11,11 +11,8 @@ import {
   decodeRequest,
   encodeAnswer,
   encodeFailure,
-  FEATURES,
   FramedStream,
-  isDekuperError,
   MAX_HEADER_BYTES,
-  nodeTooOld,
   type RequestOf,
   requestBytesOf,
 } from "@dekuper/protocol";
@@ -83,14 +80,14 @@ export class ChannelServer {
     this.serving = {
       hello: async (request, { peer, stream, caller }) => {
         await this.callers.hello(peer, request, caller.signal);
-        await stream.writeFrame(encodeAnswer("hello", { features: [...FEATURES] }, stream));
+        await stream.writeFrame(encodeAnswer("hello", {}));
       },
       allowance: async (_request, { peer, host, stream }) => {
         const bytes = meter.bytesLeft(host, await this.callers.isCustomer(peer));
-        await stream.writeFrame(encodeAnswer("allowance", { bytes }, stream));
+        await stream.writeFrame(encodeAnswer("allowance", { bytes }));
       },
       heartbeats: async ({ nodes }, { stream }) => {
-        await stream.writeFrame(encodeAnswer("heartbeats", await gossip.lastOf(nodes), stream));
+        await stream.writeFrame(encodeAnswer("heartbeats", await gossip.lastOf(nodes)));
       },
       shell: serveSession("shell", sessions, count),
       dial: serveSession("dial", sessions, count),
@@ -108,7 +105,7 @@ export class ChannelServer {
     return (stream, connection) =>
       this.take(stream, connection, limits, async (frame, call) => {
         requireAuthorizedCaller(kind, call.caller);
-        await serve(this.read(kind, frame, call.peer), call);
+        await serve(decodeRequest(kind, frame), call);
       });
   }
 
@@ -149,20 +146,10 @@ export class ChannelServer {
       .then(() => closeGracefully(stream));
   }
 
-  /** Parses a request. If that fails and the client is newer than this node, the error says that the node needs an upgrade. */
-  private read(kind: ChannelKind, frame: Uint8Array, peer: PeerId): RequestOf<ChannelKind> {
-    try {
-      return decodeRequest(kind, frame);
-    } catch (error) {
-      const isNewer = isDekuperError(error, "MESSAGE_INVALID") && this.callers.isNewer(peer);
-      throw isNewer ? nodeTooOld(`read this ${kind} request`) : error;
-    }
-  }
-
   private answer<Kind extends UnaryRequestKind>(kind: Kind): ChannelHandler<Kind> {
     return async (request, { caller, stream }) => {
       const answer = await this.context.answers[kind](request, caller);
-      await stream.writeFrame(encodeAnswer(kind, answer, stream));
+      await stream.writeFrame(encodeAnswer(kind, answer));
     };
   }
 
@@ -171,7 +158,7 @@ export class ChannelServer {
     const { log } = this.context;
     if (error instanceof DekuperError) log.debug({ ...from, code: error.code }, "request-refused");
     else log.warn({ ...from, err: error }, "request-failed");
-    await stream.writeFrame(encodeFailure(error, stream)).catch(() => undefined);
+    await stream.writeFrame(encodeFailure(error)).catch(() => undefined);
   }
 }
 

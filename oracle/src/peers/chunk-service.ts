@@ -96,8 +96,6 @@ export async function startChunkServer(options: ChunkServerOptions): Promise<Chu
     copy: async (consumer, { parts, from: { node, ...ticket }, ...sent }, hostOf, signal) => {
       const names = await store.add((await grant(consumer, sent, 0)).pin, parts);
       if (names.length === 0) return;
-      if (ticket.certificate === undefined)
-        throw new DekuperError("PEER_UNREACHABLE", "The other node's part server is of an older release.");
       const upload = { ...sent, consumer: consumer as Address, rank: sent.rank ?? -1 };
       await store.copy({ upload, names, from: { ...ticket, host: await hostOf(node) } }, signal);
     },

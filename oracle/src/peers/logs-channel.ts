@@ -13,7 +13,7 @@ export function serveLogs({ logStore: store, readPolicy: policy, count }: PeerCo
       throw new DekuperError("READ_DENIED", "This node has no such run of this consumer's.");
     const { signal } = caller;
     const log = await store.read({ taskId, index, rank }, { offset, follow, signal });
-    await stream.writeFrame(encodeAnswer("logs", { offset: log.offset }, stream));
+    await stream.writeFrame(encodeAnswer("logs", { offset: log.offset }));
     try {
       for await (const bytes of log.bytes) {
         for (let from = 0; from < bytes.length; from += MAX_LOG_FRAME_BYTES)

@@ -29,11 +29,6 @@ export interface PeerLimits extends Readonly<Record<TrustLevel, TrustLevelLimits
   readonly partsInMemory: number;
   /** Number of registered nodes that this node dials. */
   readonly dialedNodes: number;
-  /**
-   * Up to this many live nodes, all of them send a heartbeat every two seconds while a Dekuper 0.1.0 peer is listening. In
-   * a larger market, only the nodes connected to that peer do.
-   */
-  readonly releasedBeatNodes: number;
 }
 export const DEFAULT_PEER_LIMITS: PeerLimits = {
   stranger: {
@@ -59,7 +54,6 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   streamIdleMs: 30_000,
   partsInMemory: 32,
   dialedNodes: 64,
-  releasedBeatNodes: 200,
 };
 
 export interface PeerNodeOptions {

@@ -11,7 +11,6 @@ import {
   ask,
   type ChannelKind,
   channelName,
-  channelNames,
   channels,
   DekuperError,
   type DirectoryNode,
@@ -19,7 +18,10 @@ import {
   directHost,
   FramedStream,
   type Heartbeat,
+  isDekuperError,
+  openChannel,
   type Presence,
+  peerExchangeName,
   type RequestOf,
   stopLibp2p,
 } from "@dekuper/protocol";
@@ -155,7 +157,7 @@ export class PeerNode {
     return this.running === undefined ? [] : this.nodesOf(this.running).map(({ node }) => node);
   }
 
-  /** Sends a `link` request to another registered node. Throws that node's error, or `PEER_UNREACHABLE`. */
+  /** Sends a `link` request to another registered node. Throws that node's error, `VERSION_UNSUPPORTED` or `PEER_UNREACHABLE`. */
   ask(node: Address, request: RequestOf<"link">, signal: AbortSignal): Promise<AnswerOf<"link">> {
     return this.call(node, "link", request, signal);
   }
@@ -168,11 +170,13 @@ export class PeerNode {
     signal: AbortSignal,
   ): Promise<AnswerOf<Kind>> {
     const { libp2p, peer } = await this.connect(node, signal);
-    const raw = await libp2p
-      .dialProtocol(peer, channelNames(kind, this.context.deployment), { signal })
-      .catch((cause: unknown) => {
-        throw peerUnreachableError(node, "does not answer", cause);
-      });
+    const newStream = (name: string) => libp2p.dialProtocol(peer, name, { signal });
+    const opener = { peer, peerStore: libp2p.peerStore, newStream };
+    const raw = await openChannel(opener, kind, this.context.deployment, signal).catch((cause: unknown) => {
+      throw isDekuperError(cause, "VERSION_UNSUPPORTED")
+        ? cause
+        : peerUnreachableError(node, "does not answer", cause);
+    });
     const stream = new FramedStream(raw, { idleMs: this.context.limits.streamIdleMs });
     try {
       return await ask(stream, kind, request, signal);
@@ -242,11 +246,11 @@ export class PeerNode {
       connections.touch(peer),
     );
     for (const kind of Object.keys(channels) as ChannelKind[])
-      await libp2p.handle(channelNames(kind, this.context.deployment), server.handler(kind), {
+      await libp2p.handle(channelName(kind, this.context.deployment), server.handler(kind), {
         maxInboundStreams: MAX_STREAMS_PER_CONNECTION,
         runOnLimitedConnection: true,
       });
-    await libp2p.handle(channelName("peers", this.context.deployment), (stream, connection) =>
+    await libp2p.handle(peerExchangeName(this.context.deployment), (stream, connection) =>
       server.take(stream, connection, {}, (frame, call) => this.exchange.serve(libp2p, frame, call)),
     );
   }

@@ -49,7 +49,9 @@ export class PeerProber {
       .call(node, "ping", {}, AbortSignal.timeout(PING_TIMEOUT_MS))
       .then(
         () => false,
-        (error: unknown) => !isDekuperError(error) || error.details.from !== "node",
+        // A refusal shows that the node is alive, and so does another protocol number.
+        (error: unknown) =>
+          !isDekuperError(error) || (error.details.from !== "node" && error.code !== "VERSION_UNSUPPORTED"),
       );
     const isRecent = (at: number | undefined, ms: number): boolean =>
       at !== undefined && Date.now() < at + ms;

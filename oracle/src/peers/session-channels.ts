@@ -30,7 +30,7 @@ export function serveSession<Kind extends SessionKind>(
       pod.destroy(); // The client has disconnected, so end the command.
     });
     try {
-      await stream.writeFrame(encodeAnswer(kind, {} as AnswerOf<Kind>, stream));
+      await stream.writeFrame(encodeAnswer(kind, {} as AnswerOf<Kind>));
       for await (const bytes of pod) {
         await stream.write(bytes, caller.signal);
         moved(bytes);

@@ -8,7 +8,6 @@ import { ConnectionCache } from "../peers/mesh/connection-cache.ts";
 import { BandwidthMeter } from "../peers/mesh/measures.ts";
 import { MeshService } from "../peers/mesh/mesh.ts";
 import { MeshRelay } from "../peers/mesh/relay.ts";
-import { LOCAL_LINKS_FEATURE } from "../peers/mesh/relay-messages.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
 import type { LeaseRecord } from "../storage/journal/leases.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
@@ -19,8 +18,6 @@ export interface NodeMesh {
   readonly measures: BandwidthMeter;
   /** Returns the relay addresses and upload rate to advertise. Undefined while the daemon cannot reach its pods. */
   readonly offer: () => LinksOffer | undefined;
-  /** Tells whether the relay can connect the replicas of a task with roles. */
-  readonly supportsRoles: () => boolean;
   /** The libp2p node, which starts later. */
   peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
   /** Called when a lease may be able to start. */
@@ -95,7 +92,6 @@ export async function openMesh(
   const opened: NodeMesh = {
     links,
     measures,
-    supportsRoles: () => relay.features.includes(LOCAL_LINKS_FEATURE),
     offer: () => {
       if (!driver.reachesPods) return undefined;
       const { upload } = measures;

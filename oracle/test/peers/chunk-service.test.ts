@@ -104,8 +104,7 @@ describe("the part server", () => {
         hostOf,
       );
     const { certificate } = await newNode.access(owner);
-    for (const change of [{ certificate }, { certificate: undefined }])
-      await assert.rejects(copy([root], change), { code: "PEER_UNREACHABLE" });
+    await assert.rejects(copy([root], { certificate }), { code: "PEER_UNREACHABLE" });
     await copy([root, content]);
     assert.deepEqual(
       Buffer.from(await taker.read(content.name, { prefix: `given/${owner}/1` })),
@@ -185,13 +184,6 @@ describe("the part server", () => {
     await once(impostor.listen(0, "127.0.0.1"), "listening");
     const { port } = impostor.address() as AddressInfo;
     await assert.rejects(lineOf(owner, { port }), { code: "PEER_UNREACHABLE" });
-  });
-
-  it("turns a client of release 0.2.0 away at once, which then uses libp2p", async () => {
-    await assert.rejects(lineOf(owner, { certificate: undefined }), {
-      code: "PEER_UNREACHABLE",
-      message: /certificate/,
-    });
   });
 
   it("names the port that is in use", async (t) => {

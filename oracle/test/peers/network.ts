@@ -9,6 +9,7 @@ import {
   type Heartbeat,
   MIN_HEARTBEAT_GAP_MS,
   type PeerDirectory,
+  PROTOCOL,
   type RunStatus,
   registryPublicKey,
 } from "@dekuper/protocol";
@@ -183,7 +184,16 @@ const plainAnswers: Partial<RequestHandlers> = {
 
 export function aHeartbeat(node: Address): Heartbeat {
   const now = Date.now();
-  return { version: 1, node, instanceId: "ab".repeat(16), seq: now, issuedAt: now, freeGpus: 1, leases: 0 };
+  return {
+    version: 1,
+    protocol: PROTOCOL,
+    node,
+    instanceId: "ab".repeat(16),
+    seq: now,
+    issuedAt: now,
+    freeGpus: 1,
+    leases: 0,
+  };
 }
 
 export const taskIdOf = (index: number): Hex => `0x${index.toString(16).padStart(64, "0")}`;

@@ -6,7 +6,6 @@ import type { GossipSub } from "@libp2p/gossipsub";
 import { hexToBytes } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { HeartbeatGossip } from "../../src/peers/gossip/heartbeats.ts";
-import { DEFAULT_PEER_LIMITS } from "../../src/peers/options.ts";
 import { aHeartbeat, deployment, Registry } from "./network.ts";
 
 const START = 1_700_000_000_000;
@@ -23,13 +22,12 @@ async function aNodeThatSpoke() {
     deployment,
     directory: new Registry(),
     clock,
-    limits: DEFAULT_PEER_LIMITS,
     count: () => undefined,
   });
   const alarms: Heartbeat[] = [];
   gossip.onTwin((heartbeat) => alarms.push(heartbeat));
   const sent: Heartbeat[] = [];
-  const service = { topics: new Map(), publish: async () => undefined } as unknown as GossipSub;
+  const service = { publish: async () => undefined } as unknown as GossipSub;
   const beat = (change: Partial<Heartbeat> = {}): Heartbeat => ({
     ...aHeartbeat(self),
     seq: clock.at,

@@ -1,26 +1,18 @@
 import { createPrivateKey, sign } from "node:crypto";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
-import {
-  encodeHeartbeat,
-  encodePacedHeartbeat,
-  HEARTBEAT_INTERVAL_MS,
-  type HeartbeatTopics,
-  heartbeatIntervalMs,
-} from "@dekuper/protocol";
+import { encodeHeartbeat, HEARTBEAT_INTERVAL_MS, heartbeatIntervalMs, PROTOCOL } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
-import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { hexToBytes, numberToBytes } from "viem";
 import type { RegisteredNode } from "../../../bench/registered-nodes.ts";
 import { CURVE_ORDER, ecdsaSValueOf } from "../../src/peers/gossip/native-signatures.ts";
 import { HeartbeatThrottle } from "../../src/peers/gossip/pace.ts";
 import { MAX_FORWARD_DELAY_MS } from "../../src/peers/gossip/router.ts";
-import { signHeartbeat, toGossipMessage } from "../../src/peers/gossip/signed-heartbeat.ts";
+import { gossipMessageOf } from "./gossip-message.ts";
 import { Neighbour } from "./neighbour.ts";
 
 /** Mean time between two changes of a node's free GPUs, in minutes. */
 export const NEWS_MINUTES = 5;
-/** The released beat comes from other daemons, as in a market that has not upgraded. */
-const INSTANCES = { paced: "02".repeat(16), released: "01".repeat(16) };
+const INSTANCE_ID = "02".repeat(16);
 
 /** Returns the other signature that the mathematics allows for the same message, in DER. */
 export function mirrored(der: Uint8Array): Uint8Array {
@@ -39,10 +31,9 @@ function signerOf({ key: secret, account }: RegisteredNode) {
     const signature = sign("sha256", data.subarray(), native);
     return ecdsaSValueOf(signature) > CURVE_ORDER / 2n ? mirrored(signature) : signature;
   };
-  const state = { version: 1 as const, node: account.address, freeGpus: 8, leases: 0 };
+  const state = { version: 1 as const, protocol: PROTOCOL, node: account.address, freeGpus: 8, leases: 0 };
   return {
     key,
-    peerId: peerIdFromPrivateKey(key),
     state,
     pace: new HeartbeatThrottle(),
     phase: Math.random(),
@@ -52,25 +43,23 @@ type Signer = ReturnType<typeof signerOf>;
 
 /** The rest of a market, as one daemon hears it: registered nodes that sign heartbeats by the daemon's own rules. */
 export class Signers implements AsyncDisposable {
-  /** Where they send. */
-  topic: keyof HeartbeatTopics = "paced";
   /** Heartbeats so far, without their copies. */
   sent = 0;
   readonly #signers: readonly Signer[];
-  readonly #topics: HeartbeatTopics;
+  readonly #topic: string;
   readonly #neighbours: Neighbour[] = [];
   #isStopped = false;
   #running: Promise<void> | undefined;
 
-  constructor(nodes: readonly RegisteredNode[], topics: HeartbeatTopics) {
+  constructor(nodes: readonly RegisteredNode[], topic: string) {
     this.#signers = nodes.map(signerOf);
-    this.#topics = topics;
+    this.#topic = topic;
   }
 
   /** Connects some of them to the daemon's multiaddr. */
   async connect(daemon: string, neighbours: number): Promise<void> {
     for (const { key } of this.#signers.slice(0, neighbours))
-      this.#neighbours.push(await Neighbour.connect(key, daemon, Object.values(this.#topics)));
+      this.#neighbours.push(await Neighbour.connect(key, daemon, [this.#topic]));
   }
 
   start(): void {
@@ -99,16 +88,15 @@ export class Signers implements AsyncDisposable {
   async #beat(signer: Signer): Promise<void> {
     const { state, pace } = signer;
     if (Math.random() < HEARTBEAT_INTERVAL_MS / (NEWS_MINUTES * 60_000)) state.freeGpus = 8 - state.freeGpus;
-    const heartbeat = { ...state, instanceId: INSTANCES[this.topic], seq: Date.now(), issuedAt: Date.now() };
-    if (this.topic === "released") return this.#send(signer, encodeHeartbeat(heartbeat));
+    const heartbeat = { ...state, instanceId: INSTANCE_ID, seq: Date.now(), issuedAt: Date.now() };
     const due = pace.next(heartbeat, this.#signers.length + 1);
-    if (due !== undefined) await this.#send(signer, encodePacedHeartbeat(due));
+    if (due !== undefined) await this.#send(signer, encodeHeartbeat(due));
   }
 
   /** Every neighbour in the daemon's mesh brings a copy. */
-  async #send({ key, peerId }: Signer, data: Uint8Array): Promise<void> {
-    const topic = this.#topics[this.topic];
-    const messages = [toGossipMessage(peerId, topic, await signHeartbeat(key, topic, data))];
+  async #send({ key }: Signer, data: Uint8Array): Promise<void> {
+    const topic = this.#topic;
+    const messages = [await gossipMessageOf(key, topic, data)];
     this.sent++;
     for (const neighbour of this.#neighbours)
       if (neighbour.meshes.has(topic))

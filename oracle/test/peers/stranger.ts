@@ -5,6 +5,7 @@ import {
   encodeFrame,
   FramedStream,
   linkTypedData,
+  peerExchangeName,
   type RequestOf,
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
@@ -17,7 +18,6 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import { type Hex, hexToBytes, type LocalAccount } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { subscribersOf } from "../../src/peers/gossip/router.ts";
 import { deployment, eventually, PATIENT_MS, started, type TestNode } from "./network.ts";
 
 type Channel = ChannelKind | "peers";
@@ -52,10 +52,14 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
   const addressOf = (to: TestNode) =>
     multiaddr(to.peer.multiaddrs.find((text) => !text.includes("/ws")) ?? "");
   const raw = (to: TestNode, channel: Channel, of = deployment) =>
-    libp2p.dialProtocol(addressOf(to), channelName(channel, of), {
-      signal: AbortSignal.timeout(PATIENT_MS),
-      maxOutboundStreams: 10_000,
-    });
+    libp2p.dialProtocol(
+      addressOf(to),
+      channel === "peers" ? peerExchangeName(of) : channelName(channel, of),
+      {
+        signal: AbortSignal.timeout(PATIENT_MS),
+        maxOutboundStreams: 10_000,
+      },
+    );
   const open = async (to: TestNode, channel: Channel) =>
     new FramedStream(await raw(to, channel), { idleMs: 20_000 });
   const request = async <Kind extends ChannelKind>(to: TestNode, kind: Kind, asked: RequestOf<Kind>) => {
@@ -80,7 +84,8 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
       const { streamsOutbound } = pubsub as unknown as { streamsOutbound: ReadonlyMap<string, unknown> };
       return eventually(
         "the node listens",
-        () => subscribersOf(pubsub, topic).has(peer.peerId) && streamsOutbound.has(peer.peerId),
+        () =>
+          pubsub.getSubscribers(topic).map(String).includes(peer.peerId) && streamsOutbound.has(peer.peerId),
       );
     },
     /** Links this peer to a consumer. */

@@ -2,7 +2,7 @@ import {
   type AnswerOf,
   addressOfPublicKey,
   type ChannelKind,
-  channelNames,
+  channelName,
   channels,
   DekuperError,
   type Digest,
@@ -15,6 +15,7 @@ import {
   heartbeatTopic,
   linkSigner,
   type Network,
+  PROTOCOL,
   type RequestOf,
   requestBytesOf,
 } from "@dekuper/protocol";
@@ -70,9 +71,8 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     sendHeartbeat: async (seq: number) => {
       const node = addressOfPublicKey(libp2p.peerId.publicKey?.raw ?? new Uint8Array());
       const heartbeat = { version: 1, node, instanceId: "ab".repeat(16), seq, issuedAt: Date.now() } as const;
-      const { chainId, nodeRegistry } = network.deployment;
-      const data = encodeHeartbeat({ ...heartbeat, freeGpus: 3, leases: 0 });
-      await libp2p.services.pubsub.publish(heartbeatTopic(chainId, nodeRegistry), data);
+      const data = encodeHeartbeat({ ...heartbeat, protocol: PROTOCOL, freeGpus: 3, leases: 0 });
+      await libp2p.services.pubsub.publish(heartbeatTopic(network.deployment), data);
     },
     /** Breaks all connections, like a failing network. */
     disconnect: async () => {
@@ -151,7 +151,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
   };
 
   for (const kind of Object.keys(channels) as ChannelKind[]) {
-    await libp2p.handle(channelNames(kind, network.deployment), async (raw, connection) => {
+    await libp2p.handle(channelName(kind, network.deployment), async (raw, connection) => {
       const stream = new FramedStream(raw, { idleMs: 60_000 });
       const peerId = connection.remotePeer.toString();
       await serve(kind, stream, peerId).catch(async (error: unknown) => {

@@ -6,4 +6,4 @@ export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.t
 export { proxyFor, proxyWords } from "./base/proxy-choice.ts";
 export { openPart } from "./sealed/open-part.ts";
 export { MAX_SEALED_BYTES } from "./sealed/part-format.ts";
-export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./wire/part-server.ts";
+export { directHost, type PartServerWay } from "./wire/part-server.ts";

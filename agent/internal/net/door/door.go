@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/protocol"
 )
 
 // order is a line that the daemon writes. README.md describes the fields.
@@ -82,7 +83,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 		defer writing.Unlock()
 		json.NewEncoder(reports).Encode(line)
 	}}
-	d.tell(map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "features": features})
+	d.tell(map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "protocol": protocol.Number})
 	go d.accept(ctx, listener)
 	go d.report(ctx)
 	for lines := json.NewDecoder(orders); ; {

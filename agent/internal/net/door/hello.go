@@ -14,6 +14,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"dekuper.io/agent/internal/protocol"
 )
 
 // hello is the first line of a door that dials another, once that has sent a nonce. The answer is `+`, or a sentence after `-`.
@@ -26,8 +28,8 @@ type hello struct {
 	Control  bool `json:",omitempty"`
 	Measure  bool `json:",omitempty"`
 
-	// Needs names the features without which the connection is useless. Doors of release 0.1.0 name none.
-	Needs []string `json:",omitempty"`
+	// Protocol is the caller's protocol number. A door refuses any other than its own.
+	Protocol int
 }
 
 const (
@@ -50,7 +52,7 @@ func greet(far *net.TCPConn, first hello, token string) error {
 		return fmt.Errorf("no door answers there: %w", err)
 	}
 	first.Proof = prove(token, nonce)
-	first.Needs = append(first.Needs, first.feature())
+	first.Protocol = protocol.Number
 	if err := json.NewEncoder(far).Encode(first); err != nil {
 		return err
 	}
@@ -122,8 +124,11 @@ func hearHello(far *net.TCPConn) (first hello, nonce []byte, err error) {
 
 // answer serves a connection from another door until its end. An error is for the caller.
 func (d *door) answer(far *net.TCPConn, first hello, nonce []byte) error {
-	if err := requireFeatures(first.Needs); err != nil {
-		return err
+	if first.Protocol > protocol.Number {
+		return fmt.Errorf("its provider must upgrade: it speaks protocol %d, and the caller %d", protocol.Number, first.Protocol)
+	}
+	if first.Protocol < protocol.Number {
+		return fmt.Errorf("the caller's provider must upgrade to protocol %d", protocol.Number)
 	}
 	if first.Measure {
 		return d.gauge.answer(far)

@@ -12,7 +12,8 @@ const MAX_QUEUE_ROWS = 20;
 const GAPS: Readonly<Record<BoardGap, string>> = {
   unreachable: "does not answer",
   "not-allowed": "shows its runs only to members",
-  "no-queue": "keeps no queue; it needs an upgrade",
+  "no-queue": "keeps no queue",
+  "other-protocol": "runs a release that does not work with this one",
 };
 
 /** `now` is the chain's time. */

@@ -4,10 +4,18 @@ import {
   boardOf,
   gpuLabelOf,
   listPriceOf,
-  readFreeGpus,
+  readHeartbeats,
   readQueues,
 } from "@dekuper/client/internal/offers";
-import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
+import {
+  type GpuWish,
+  type Heartbeat,
+  isGpuWanted,
+  PROTOCOL,
+  parseGpu,
+  protocolMismatch,
+  type Token,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
@@ -30,6 +38,8 @@ interface GpuListing extends Endorsed {
   readonly freeGpus?: number | null;
   /** True if `freeGpus` is an upper bound, because the provider reports one count for several types of machines. */
   readonly isFreeShared?: true;
+  /** The provider's protocol number, if it is not this release's. No run can start there. */
+  readonly protocol?: number;
   readonly ratePerHour: bigint;
   readonly gpuHour: bigint;
   readonly vCpuHour: bigint;
@@ -49,16 +59,21 @@ export const gpus: Handler = async (context, words) => {
   const [nodes, token] = await Promise.all([market.allNodes(), market.token()]);
   const offered = gpuListingsOf(nodes, wanted);
   const listed = [...new Set(offered.map(({ node }) => node))];
-  const [endorsed, { free, board, now }] = await Promise.all([
+  const [endorsed, { heard, board, now }] = await Promise.all([
     readEndorsed(context, market, listed),
     readUse(context, market, listed),
   ]);
   const all = gpuListingsOf(nodes);
-  const listings = offered.map((listing) => ({
-    ...listing,
-    ...freeOf(listing, all, free),
-    ...endorsed(listing.node),
-  }));
+  const free = new Map([...heard].map(([node, { freeGpus }]) => [node, freeGpus]));
+  const listings = offered.map((listing) => {
+    const { protocol = PROTOCOL } = heard.get(listing.node) ?? {};
+    return {
+      ...listing,
+      ...freeOf(listing, all, free),
+      ...(protocol !== PROTOCOL && { protocol }),
+      ...endorsed(listing.node),
+    };
+  });
   const nodeName = (node: Address): string =>
     offered.find((listing) => listing.node === node)?.provider ?? node;
   return {
@@ -78,7 +93,7 @@ export const gpus: Handler = async (context, words) => {
 };
 
 interface GpuUse {
-  readonly free: ReadonlyMap<Address, number>;
+  readonly heard: ReadonlyMap<Address, Heartbeat>;
   readonly board?: Board;
   readonly now: number;
 }
@@ -86,20 +101,20 @@ interface GpuUse {
 async function readUse(context: CommandContext, market: Market, nodes: readonly Address[]): Promise<GpuUse> {
   const { network, directory } = market;
   const { signal } = context;
-  if (nodes.length === 0) return { free: new Map(), now: 0 };
+  if (nodes.length === 0) return { heard: new Map(), now: 0 };
   if (network.lab === undefined) {
     const { createNodeLinks } = await import("@dekuper/client/node/internal/peers");
     const links = createNodeLinks({ network, directory });
-    return { free: await readFreeGpus(links, nodes, signal).finally(() => links.stop()), now: 0 };
+    return { heard: await readHeartbeats(links, nodes, signal).finally(() => links.stop()), now: 0 };
   }
   const { links, key } = await context.session();
-  const [free, queues, names, head] = await Promise.all([
-    readFreeGpus(links, nodes, signal),
+  const [heard, queues, names, head] = await Promise.all([
+    readHeartbeats(links, nodes, signal),
     readQueues(links, nodes, signal),
     readMemberNames(network.lab, key, { signal }),
     market.head(),
   ]);
-  return { free, board: boardOf(queues, names), now: Math.max(Number(head.timestamp), Date.now() / 1_000) };
+  return { heard, board: boardOf(queues, names), now: Math.max(Number(head.timestamp), Date.now() / 1_000) };
 }
 
 /** Returns a listing's part of the free GPUs that its provider reports. `all` has that provider's other listings too. */
@@ -177,7 +192,7 @@ export function printGpuListings(
       `${listing.gpusPerMachine * listing.machines}`,
       `${listing.isFreeShared ? "≤" : ""}${listing.freeGpus ?? "?"}`,
       formatCost(listing.ratePerHour, token),
-      listing.provider,
+      `${listing.provider}${listing.protocol === undefined ? "" : "!"}`,
       listing.node.slice(0, 10),
       ...endorserCell(listing),
       listing.region ?? "-",
@@ -189,6 +204,8 @@ export function printGpuListings(
   printBelow?.();
   if (shown.some(({ freeGpus }) => freeGpus === null))
     out.paragraph("? The provider was not heard, and may be offline.");
+  for (const protocol of new Set(shown.flatMap((listing) => listing.protocol ?? [])))
+    out.paragraph(`! ${protocolMismatch("node", protocol).message}`);
   if (shown.some(({ interruptible }) => interruptible))
     out.paragraph("* Its owner may preempt runs. Accept that with --interruptible.");
   if (shown.some(({ isSimulated }) => isSimulated))

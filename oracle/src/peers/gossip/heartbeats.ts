@@ -1,27 +1,20 @@
-/**
- * Heartbeats tell the market that a node is alive and how busy it is. They use two gossipsub topics. On the `paced` topic,
- * nodes send less often as the market grows. The `released` topic is the legacy one, on which Dekuper 0.1.0 expects a
- * heartbeat every two seconds, and nodes send on it only while such a peer is listening.
- */
+/** Heartbeats tell the market that a node is alive and how busy it is. Nodes send less often as the market grows. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type AnswerOf,
   decodeHeartbeat,
   encodeHeartbeat,
-  encodePacedHeartbeat,
   type Heartbeat,
   HeartbeatBook,
-  type HeartbeatTopics,
-  heartbeatTopics,
+  heartbeatIntervalMs,
+  heartbeatTopic,
   MAX_HEARTBEAT_BYTES,
   MAX_HEARTBEAT_SKEW_MS,
   type Presence,
-  presentIn,
 } from "@dekuper/protocol";
 import { type GossipSub, type Message, TopicValidatorResult } from "@libp2p/gossipsub";
 import type { PeerId } from "@libp2p/interface";
-import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import type { Address } from "viem";
 import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
@@ -29,91 +22,64 @@ import { addressOfPeer } from "../remote.ts";
 import { DaemonInstanceTracker } from "./instance-tracker.ts";
 import { HeartbeatThrottle } from "./pace.ts";
 import { HeartbeatCache } from "./roster.ts";
-import { createRouter, forwardAfterDelay, sendToPeers, subscribersOf } from "./router.ts";
-import { type SignedHeartbeat, signHeartbeat, toGossipMessage } from "./signed-heartbeat.ts";
+import { createRouter, forwardAfterDelay } from "./router.ts";
+import { type SignedHeartbeat, signHeartbeat } from "./signed-heartbeat.ts";
 
 /** Number of sent heartbeats to remember, to tell them from those of a second daemon with the same key. */
 const SENT_HEARTBEAT_HISTORY_SIZE = 256;
-/** How long nodes keep sending legacy (Dekuper 0.1.0) heartbeats after the last legacy peer has left. */
-const LEGACY_HEARTBEAT_GRACE_MS = 60_000;
 /** How many heartbeats from unknown nodes may wait for a registry lookup, and for how long. */
 const UNKNOWN_NODE_WAIT_LIMITS = { most: 256, seconds: 12 };
 /** How long to wait at shutdown for the final heartbeat to be sent. */
 const FINAL_HEARTBEAT_FLUSH_MS = 200;
 
-type GossipContext = Pick<
-  PeerContext,
-  "self" | "key" | "deployment" | "directory" | "clock" | "count" | "limits"
->;
+type GossipContext = Pick<PeerContext, "self" | "key" | "deployment" | "directory" | "clock" | "count">;
 
 /** Sends and receives heartbeats over gossipsub, and detects a second daemon with this node's key. */
 export class HeartbeatGossip {
   private readonly context: GossipContext;
-  readonly topics: HeartbeatTopics;
+  readonly topic: string;
   received = 0;
-  private readonly books: Readonly<Record<keyof HeartbeatTopics, HeartbeatBook>>;
+  private readonly book: HeartbeatBook;
   private readonly pace = new HeartbeatThrottle();
   private readonly roster = new HeartbeatCache();
   private readonly twinListeners = new Set<(heartbeat: Heartbeat) => void>();
   private readonly sent = new Map<string, true>();
   private firstSentAt: number | undefined;
-  private lastSent: Uint8Array | undefined;
-  private lastPaced: Uint8Array | undefined;
-  /** When a connected peer was last seen to subscribe only to the legacy topic. */
-  private releasedPeerAt = Number.NEGATIVE_INFINITY;
-  /** Whether the market has too many nodes for all of them to send legacy heartbeats. */
-  private isLarge = false;
+  /** The newest heartbeat, whether or not it was due, and the newest one that was gossiped. */
+  private newest: Uint8Array | undefined;
+  private lastGossiped: Uint8Array | undefined;
   private held = 0;
-  /** Rate limit for heartbeats of unknown nodes: twice the usual rate of both topics. */
+  /** Rate limit for heartbeats of unknown nodes: twice the usual rate. */
   private readonly unknown = new TokenBuckets({ burst: 16, perSecond: 2 });
   readonly instances: DaemonInstanceTracker;
 
   constructor(context: GossipContext) {
     const { directory, deployment, clock } = context;
     this.context = context;
-    this.books = { paced: new HeartbeatBook(directory), released: new HeartbeatBook(directory) };
-    this.topics = heartbeatTopics(deployment);
-    this.instances = new DaemonInstanceTracker(this.topics.released, clock);
+    this.book = new HeartbeatBook(directory);
+    this.topic = heartbeatTopic(deployment);
+    this.instances = new DaemonInstanceTracker(this.topic, clock);
   }
 
   service() {
-    return createRouter(Object.values(this.topics), this.context.directory);
+    return createRouter(this.topic, this.context.directory);
   }
 
-  /** Subscribes to the heartbeat topics. Call it after libp2p has started. */
+  /** Subscribes to the heartbeat topic. Call it after libp2p has started. */
   attach(service: GossipSub): void {
     service.addEventListener("gossipsub:message", ({ detail }) => forwardAfterDelay(service, detail));
-    for (const topic of Object.values(this.topics)) {
-      service.topicValidators.set(topic, (from, message) => this.validate(from, message));
-      service.subscribe(topic);
-    }
+    service.topicValidators.set(this.topic, (from, message) => this.validate(from, message));
+    service.subscribe(this.topic);
   }
 
-  /** Publishes the heartbeat on each topic where one is due. Call it every two seconds. */
+  /** Gossips the heartbeat if one is due. Call it every two seconds. */
   async publish(service: GossipSub, heartbeat: Heartbeat): Promise<void> {
-    const { key, clock, limits } = this.context;
-    const { paced, released } = this.topics;
-    const data = encodeHeartbeat(heartbeat);
     this.remember(heartbeat);
-    this.lastSent = data;
-    const others = [...this.presence().values()];
-    const current = subscribersOf(service, paced);
-    const releasedPeers = [...subscribersOf(service, released)].filter((peer) => !current.has(peer));
-    if (releasedPeers.length > 0) this.releasedPeerAt = clock.now();
-    this.isLarge = others.length >= limits.releasedBeatNodes;
-    const hasReleasedPeer = !this.isLarge && clock.now() - this.releasedPeerAt < LEGACY_HEARTBEAT_GRACE_MS;
-
-    const due = this.pace.next(
-      { ...heartbeat, ...(hasReleasedPeer && { hasReleasedPeer }) },
-      others.length + 1,
-    );
-    if (due !== undefined) await this.publishPaced(service, due);
-    if (hasReleasedPeer || (!this.isLarge && this.hearsOfReleasedPeer()))
-      await service.publish(released, data);
-    else if (releasedPeers.length > 0) {
-      const signed = await signHeartbeat(key, released, data);
-      sendToPeers(service, releasedPeers, toGossipMessage(peerIdFromPrivateKey(key), released, signed));
-    }
+    const liveNodes = this.presence().size + 1;
+    // Whoever gets it could gossip it, so it must promise the same interval.
+    this.newest = encodeHeartbeat({ ...heartbeat, intervalMs: heartbeatIntervalMs(liveNodes) });
+    const due = this.pace.next(heartbeat, liveNodes);
+    if (due !== undefined) await this.gossip(service, due);
   }
 
   /** Sends a final heartbeat with a short interval, so that peers soon notice that this node has stopped. */
@@ -121,31 +87,34 @@ export class HeartbeatGossip {
     const last = this.pace.farewell(Date.now());
     if (last === undefined) return;
     this.remember(last);
-    await this.publishPaced(service, last);
+    await this.gossip(service, last);
     await sleep(FINAL_HEARTBEAT_FLUSH_MS);
   }
 
   presence(): ReadonlyMap<Address, Presence> {
-    return presentIn(Object.values(this.books), this.context.clock.now());
+    return this.book.present(this.context.clock.now());
   }
 
   /** Returns when a node's last heartbeat arrived, however long ago, in Unix milliseconds. */
   lastHeardAt(node: Address): number | undefined {
-    const times = Object.values(this.books).flatMap((book) => book.last(node)?.receivedAt ?? []);
-    return times.length === 0 ? undefined : Math.max(...times);
+    return this.book.last(node)?.receivedAt;
   }
 
   /** Returns the latest heartbeats of these nodes, so that a new subscriber need not wait for the next ones. */
   async lastOf(nodes: readonly Address[]): Promise<AnswerOf<"heartbeats">> {
     const { self, key } = this.context;
-    if (this.lastPaced !== undefined && nodes.includes(self) && this.roster.dataOf(self) !== this.lastPaced)
-      this.roster.set(self, await signHeartbeat(key, this.topics.paced, this.lastPaced));
+    if (
+      this.lastGossiped !== undefined &&
+      nodes.includes(self) &&
+      this.roster.dataOf(self) !== this.lastGossiped
+    )
+      this.roster.set(self, await signHeartbeat(key, this.topic, this.lastGossiped));
     return this.roster.answer(nodes);
   }
 
   /** Signs this node's last heartbeat, to send it to another node. */
   async ownHeartbeat(): Promise<SignedHeartbeat | undefined> {
-    return this.lastSent && signHeartbeat(this.context.key, this.topics.released, this.lastSent);
+    return this.newest && signHeartbeat(this.context.key, this.topic, this.newest);
   }
 
   onTwin(listener: (heartbeat: Heartbeat) => void): () => void {
@@ -173,14 +142,9 @@ export class HeartbeatGossip {
     if (this.sent.size > SENT_HEARTBEAT_HISTORY_SIZE && oldest !== undefined) this.sent.delete(oldest);
   }
 
-  private async publishPaced(service: GossipSub, heartbeat: Heartbeat): Promise<void> {
-    this.lastPaced = encodePacedHeartbeat(heartbeat);
-    await service.publish(this.topics.paced, this.lastPaced);
-  }
-
-  private hearsOfReleasedPeer(): boolean {
-    const present = this.books.paced.present(this.context.clock.now());
-    return [...present.values()].some(({ heartbeat }) => heartbeat.hasReleasedPeer);
+  private async gossip(service: GossipSub, heartbeat: Heartbeat): Promise<void> {
+    this.lastGossiped = encodeHeartbeat(heartbeat);
+    await service.publish(this.topic, this.lastGossiped);
   }
 
   private async validate(from: PeerId, message: Message): Promise<TopicValidatorResult> {
@@ -193,24 +157,21 @@ export class HeartbeatGossip {
     // A node that has just registered may be unknown here. Do not penalise it for heartbeats at the usual rate.
     const isTolerated = sender !== undefined && this.unknown.take(sender) !== undefined;
     const isDirect = from.equals(message.from) && !isTolerated;
-    const isPaced = message.topic === this.topics.paced;
-    if (isPaced && isTolerated) await this.untilKnown(sender);
-    const book = isPaced ? this.books.paced : this.books.released;
-    const verdict = book.judge(message.data, sender ?? message.key.raw, isDirect, this.context.clock.now());
+    if (isTolerated) await this.untilKnown(sender);
+    const verdict = this.book.judge(
+      message.data,
+      sender ?? message.key.raw,
+      isDirect,
+      this.context.clock.now(),
+    );
     if (verdict.kind !== "accepted") return this.drop(verdict.kind);
     const { heartbeat } = verdict;
     const signed = copyHeartbeat(message);
     this.instances.remember(heartbeat, signed);
-    if (isPaced) this.roster.set(heartbeat.node, signed);
-    else if (this.isLarge && this.isPacing(heartbeat)) return this.drop("ignored");
+    this.roster.set(heartbeat.node, signed);
     this.received++;
     this.context.count("heartbeats_accepted");
     return TopicValidatorResult.Accept;
-  }
-
-  /** Tells whether the sender also publishes on the paced topic. If so, its legacy heartbeats are only for its direct peers. */
-  private isPacing({ node, instanceId }: Heartbeat): boolean {
-    return this.books.paced.find(node, this.context.clock.now())?.heartbeat.instanceId === instanceId;
   }
 
   /** Gives the directory time to look up a new node, whose next heartbeat may be a minute away. */

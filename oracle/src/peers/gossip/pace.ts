@@ -14,7 +14,7 @@ export class HeartbeatThrottle {
     const intervalMs = heartbeatIntervalMs(liveNodes);
     // The clock may have been set back.
     const since = (at: number) => Math.abs(heartbeat.issuedAt - at);
-    if (last !== undefined && last.hasReleasedPeer === heartbeat.hasReleasedPeer) {
+    if (last !== undefined) {
       const canWait = since(last.issuedAt) + HEARTBEAT_INTERVAL_MS < Math.min(last.intervalMs, intervalMs);
       const isNews = (["freeGpus", "leases", "health"] as const).some((key) => last[key] !== heartbeat[key]);
       if (canWait && (!isNews || since(this.earlyAt) < intervalMs)) return undefined;

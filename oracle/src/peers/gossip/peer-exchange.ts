@@ -1,12 +1,12 @@
 import {
   addressSchema,
   canonicalJson,
-  channelName,
   DekuperError,
   type DirectoryNode,
   FramedStream,
   type PeerDirectory,
   parseJson,
+  peerExchangeName,
 } from "@dekuper/protocol";
 import type { Libp2p, Stream } from "@libp2p/interface";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
@@ -98,15 +98,13 @@ export class PeerExchange {
     const node = nodes[Math.floor(Math.random() * nodes.length)];
     if (node === undefined) return;
     try {
-      const channel = channelName("peers", this.context.deployment);
+      const channel = peerExchangeName(this.context.deployment);
       const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
       const stream = await libp2p.dialProtocol(peerIdOfNode(node), channel, { signal });
       const answer = await requestPeers(stream, await this.gossip.ownHeartbeat());
       this.hints.learn(answer);
-      if (answer.heartbeat === undefined) return;
-      for (const topic of Object.values(this.gossip.topics))
-        if (await isSignedBy(libp2p.peerId, topic, answer.heartbeat))
-          this.gossip.seeOwn(answer.heartbeat.data);
+      if (answer.heartbeat && (await isSignedBy(libp2p.peerId, this.gossip.topic, answer.heartbeat)))
+        this.gossip.seeOwn(answer.heartbeat.data);
     } catch (error) {
       this.context.log.debug({ node: node.node, reason: String(error) }, "peer-exchange-failed");
     }

@@ -6,7 +6,7 @@ const MAX_NODES = 16_384;
 /** Maximum total size of the heartbeats in one response. */
 const MAX_RESPONSE_BYTES = MAX_HEADER_BYTES - 256;
 
-/** Caches each node's latest signed heartbeat from the paced topic, so that new subscribers need not wait for the next one. */
+/** Caches each node's latest signed heartbeat, so that new subscribers need not wait for the next one. */
 export class HeartbeatCache {
   private readonly last = new Map<Address, SignedHeartbeat>();
 

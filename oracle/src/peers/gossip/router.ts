@@ -1,6 +1,5 @@
 import type { PeerDirectory } from "@dekuper/protocol";
 import { type GossipSub, type GossipsubMessage, gossipsub, TopicValidatorResult } from "@libp2p/gossipsub";
-import type { RPC } from "@libp2p/gossipsub/message";
 import { createTopicScoreParams } from "@libp2p/gossipsub/score";
 import { registeredNode } from "../remote.ts";
 
@@ -9,10 +8,7 @@ export const MAX_FORWARD_DELAY_MS = 400;
 
 /** Members of the gossipsub service that its public type does not declare. */
 interface GossipSubInternals {
-  /** The ids of each topic's subscribers. */
-  readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
   reportMessageValidationResult(msgId: string, source: string, result: TopicValidatorResult): void;
-  sendRpc(peer: string, rpc: RPC): boolean;
 }
 
 /**
@@ -30,7 +26,7 @@ const topicScore = createTopicScoreParams({
 });
 
 /** Creates the gossipsub service, with a small mesh that prefers registered nodes. */
-export function createRouter(topics: readonly string[], directory: PeerDirectory) {
+export function createRouter(topic: string, directory: PeerDirectory) {
   return gossipsub({
     globalSignaturePolicy: "StrictSign",
     // Each neighbour sends a copy of each heartbeat. Identifying copies by the signature avoids checking it again.
@@ -41,7 +37,7 @@ export function createRouter(topics: readonly string[], directory: PeerDirectory
     },
     asyncValidation: true, // Lets `passOn` decide when a message is forwarded.
     allowPublishToZeroTopicPeers: true,
-    allowedTopics: [...topics],
+    allowedTopics: [topic],
     emitSelf: false,
     fallbackToFloodsub: false,
     floodPublish: true, // send our own heartbeat to all peers, not only to those in the mesh
@@ -67,7 +63,7 @@ export function createRouter(topics: readonly string[], directory: PeerDirectory
       maxPeerInfos: 0,
     },
     scoreParams: {
-      topics: Object.fromEntries(topics.map((topic) => [topic, topicScore])),
+      topics: { [topic]: topicScore },
       appSpecificScore: (peer) => (registeredNode(peer, directory) ? 20 : 0),
       appSpecificWeight: 1,
       IPColocationFactorWeight: 0, // Many nodes and clients share one IP address.
@@ -100,15 +96,4 @@ export function forwardAfterDelay(service: GossipSub, { msgId, propagationSource
       TopicValidatorResult.Accept,
     );
   setTimeout(pass, Math.random() * MAX_FORWARD_DELAY_MS).unref();
-}
-
-/** Returns the ids of the connected peers that subscribe to a topic. */
-export function subscribersOf(service: GossipSub, topic: string): ReadonlySet<string> {
-  return (service as GossipSub & GossipSubInternals).topics.get(topic) ?? new Set();
-}
-
-/** Sends a message directly to these peers, without gossiping it to any others. */
-export function sendToPeers(service: GossipSub, peers: Iterable<string>, message: RPC.Message): void {
-  for (const peer of peers)
-    (service as GossipSub & GossipSubInternals).sendRpc(peer, { subscriptions: [], messages: [message] });
 }

@@ -30,16 +30,12 @@ export async function isSignedBy(peer: PeerId, topic: string, message: SignedHea
 
 type UnsignedHeartbeat = Omit<SignedHeartbeat, "signature">;
 
-/** Wraps a signed heartbeat in a gossipsub message. */
-export function toGossipMessage(from: PeerId, topic: string, signed: SignedHeartbeat): RPC.Message {
-  return { ...toUnsignedMessage(from, topic, signed), signature: signed.signature };
-}
-
 function signedBytes(from: PeerId, topic: string, message: UnsignedHeartbeat): Uint8Array {
   return Buffer.concat([PUBSUB_SIGNING_PREFIX, RPC.Message.encode(toUnsignedMessage(from, topic, message))]);
 }
 
-function toUnsignedMessage(
+/** Returns the gossipsub message that a signature covers. */
+export function toUnsignedMessage(
   from: PeerId,
   topic: string,
   { data, sequenceNumber }: UnsignedHeartbeat,

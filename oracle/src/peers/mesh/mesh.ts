@@ -195,7 +195,7 @@ export class MeshService {
     };
   }
 
-  /** Asks another provider how many seconds its log has been silent. Undefined if it does not know or runs an older release. */
+  /** Asks another provider how many seconds its log has been silent. Undefined if it does not know. */
   async silenceAt(record: LeaseRecord, member: Member, signal: AbortSignal): Promise<number | undefined> {
     return (await this.ask(record, member, signal)).silentSeconds;
   }

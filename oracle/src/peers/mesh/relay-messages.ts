@@ -27,16 +27,9 @@ const measurementSchema = z.object({
 });
 export type RelayMeasurement = Omit<z.output<typeof measurementSchema>, "id">;
 
-/** The features assumed for a relay from release 0.1.0, which does not report any. */
-const BASELINE_FEATURES = ["pipe", "control", "measure"] as const;
-/** The features that this daemon requires of its relay. */
-export const NEEDED_FEATURES: readonly string[] = BASELINE_FEATURES;
-/** The feature that links two leases of one node. Without it, the node declines tasks with roles. */
-export const LOCAL_LINKS_FEATURE = "local";
-
 /** One line of the relay's output. The protocol is described in agent/internal/net/README.md. */
 export const relayMessageSchema = z.union([
-  z.object({ port: z.int(), features: z.array(z.string()).default([...BASELINE_FEATURES]) }),
+  z.object({ port: z.int(), protocol: z.int().optional() }),
   z.object({ lease: z.string(), links: z.array(relayConnectionSchema) }),
   z.object({ id: z.int(), error: z.string() }),
   measurementSchema,

@@ -2,10 +2,9 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError, lacksFeatures, missingFeatures, tryParseJson } from "@dekuper/protocol";
+import { DekuperError, PROTOCOL, tryParseJson } from "@dekuper/protocol";
 import type { DialPolicy } from "../guard/policy.ts";
 import {
-  NEEDED_FEATURES,
   type RelayConnection,
   type RelayLease,
   type RelayMeasurement,
@@ -39,8 +38,6 @@ const MAX_ERROR_LENGTH = 500;
 export class MeshRelay {
   /** The TCP port that the relay listens on. */
   port: number;
-  /** What the process has announced that it supports. */
-  features: readonly string[] = [];
   private readonly options: MeshRelayOptions;
   private readonly leases = new Map<string, RelayLease>();
   private readonly measuring = new Map<number, PromiseWithResolvers<RelayMeasurement>>();
@@ -62,19 +59,16 @@ export class MeshRelay {
 
   /** Resolves once the relay is listening. Throws `PORT_TAKEN` with the relay's error message, or `VERSION_UNSUPPORTED`. */
   async start(): Promise<void> {
-    const { promise: listening, resolve, reject } = Promise.withResolvers<readonly string[]>();
+    const { promise: listening, resolve, reject } = Promise.withResolvers<number | undefined>();
     const first = this.run(resolve);
     void first.then((words) =>
       reject(new DekuperError("PORT_TAKEN", `links: nothing can listen on port ${this.port}: ${words}`)),
     );
-    const missing = missingFeatures(NEEDED_FEATURES, await listening);
-    if (missing.length > 0) {
+    if ((await listening) !== PROTOCOL) {
       this.process?.kill();
-      throw lacksFeatures(
-        "mesh relay",
-        missing,
-        "Remove `links.program`, or name the program of this release.",
-      );
+      throw new DekuperError("VERSION_UNSUPPORTED", `The mesh relay does not speak protocol ${PROTOCOL}.`, {
+        hint: "Remove `links.program`, or name the program of this release.",
+      });
     }
     this.running = this.keepRunning(first);
   }
@@ -129,7 +123,7 @@ export class MeshRelay {
   }
 
   /** Runs the process until it exits, and returns the tail of its stderr. */
-  private async run(onListening: (features: readonly string[]) => void): Promise<string> {
+  private async run(onListening: (protocol: number | undefined) => void): Promise<string> {
     const { program, host = "", dialPolicy } = this.options;
     const address = host.includes(":") ? `[${host}]` : host;
     const words = [
@@ -153,15 +147,14 @@ export class MeshRelay {
     return lastError.trim();
   }
 
-  private hear(text: string, onListening: (features: readonly string[]) => void): void {
+  private hear(text: string, onListening: (protocol: number | undefined) => void): void {
     const { data: line } = relayMessageSchema.safeParse(tryParseJson(text));
     if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MAX_ERROR_LENGTH) });
     else if ("port" in line) {
       this.port = line.port;
-      this.features = line.features;
       this.pause = MIN_RESTART_DELAY_MS;
       for (const [name, lease] of this.leases) this.write({ lease: name, ...lease });
-      onListening(line.features);
+      onListening(line.protocol);
     } else if ("links" in line) this.options.onLinks(line.lease, line.links);
     else if ("error" in line)
       this.measuring.get(line.id)?.reject(new DekuperError("PEER_UNREACHABLE", line.error));

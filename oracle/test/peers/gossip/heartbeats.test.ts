@@ -30,7 +30,7 @@ interface Rpc {
   readonly messages?: readonly { readonly signature: Uint8Array }[];
 }
 
-const topic = heartbeatTopic(deployment.chainId, deployment.nodeRegistry);
+const topic = heartbeatTopic(deployment);
 
 /** Starts a node in a market, and waits until it is connected to all others. */
 async function aNodeIn(registry: Registry): Promise<TestNode> {

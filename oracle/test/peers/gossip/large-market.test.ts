@@ -3,20 +3,17 @@ import { before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createNodeLinks } from "@dekuper/client/node";
 import {
-  decodeHeartbeat,
-  encodePacedHeartbeat,
+  encodeHeartbeat,
   heartbeatIntervalMs,
-  heartbeatTopics,
+  heartbeatTopic,
   MIN_HEARTBEAT_GAP_MS,
   PRESENCE_TIMEOUT_MS,
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
-import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type Hex, hexToBytes } from "viem";
 import { generatePrivateKey } from "viem/accounts";
 import { HeartbeatCache } from "../../../src/peers/gossip/roster.ts";
-import { sendToPeers } from "../../../src/peers/gossip/router.ts";
-import { signHeartbeat, toGossipMessage } from "../../../src/peers/gossip/signed-heartbeat.ts";
+import { gossipMessageOf } from "../gossip-message.ts";
 import {
   aHeartbeat,
   beatUntil,
@@ -31,88 +28,38 @@ import {
 } from "../network.ts";
 import { startStranger } from "../stranger.ts";
 
-const topics = heartbeatTopics(deployment);
+const topic = heartbeatTopic(deployment);
 const INTERVAL_MS = 300_000;
 const SIGNERS = 70;
 
 async function gossipOf(secret: Hex) {
   const key = privateKeyFromRaw(hexToBytes(secret));
-  const data = encodePacedHeartbeat({ ...aHeartbeat(nodeOf(secret)), intervalMs: INTERVAL_MS });
-  return toGossipMessage(
-    peerIdFromPrivateKey(key),
-    topics.paced,
-    await signHeartbeat(key, topics.paced, data),
-  );
+  const data = encodeHeartbeat({ ...aHeartbeat(nodeOf(secret)), intervalMs: INTERVAL_MS });
+  return gossipMessageOf(key, topic, data);
 }
 
-/** Connects a peer that listens to these topics, and notes whom it hears on the released one. */
-async function aListener(at: TestNode, ...joined: string[]) {
+/** Connects a peer that listens to heartbeats. */
+async function aListener(at: TestNode) {
   const stranger = await startStranger();
   const { pubsub } = stranger.libp2p.services;
-  const released: Uint8Array[] = [];
-  pubsub.addEventListener("message", ({ detail }) => {
-    if (detail.topic === topics.released) released.push(detail.data);
-  });
-  for (const topic of joined) pubsub.subscribe(topic);
+  const router = pubsub as unknown as { handleIWant: unknown; sendRpc(peer: string, rpc: object): void };
+  pubsub.subscribe(topic);
   await stranger.connect(at);
-  await stranger.untilHeardBy(at, topics.paced);
+  await stranger.untilHeardBy(at, topic);
   return {
-    released,
-    hasHeard: ({ node }: TestNode) => released.some((data) => decodeHeartbeat(data)?.node === node),
     /** Announces heartbeats as a peer outside the mesh does, and sends all that the node asks for in one message. */
     announce: async (secrets: readonly Hex[]) => {
       const messages = await Promise.all(secrets.map(gossipOf));
-      const router = pubsub as unknown as { handleIWant: unknown; sendRpc(peer: string, rpc: object): void };
       router.handleIWant = (_peer: string, [wanted]: { messageIDs: Uint8Array[] }[]) =>
         messages.slice(0, wanted?.messageIDs.length);
-      const ihave = [{ topicID: topics.paced, messageIDs: messages.map(({ seqno }) => seqno) }];
+      const ihave = [{ topicID: topic, messageIDs: messages.map(({ seqno }) => seqno) }];
       router.sendRpc(at.peer.peerId, { subscriptions: [], messages: [], control: { ihave } });
     },
     /** Passes on a heartbeat of a node far away. */
-    forward: async (secret: Hex) => sendToPeers(pubsub, [at.peer.peerId], await gossipOf(secret)),
+    forward: async (secret: Hex) =>
+      router.sendRpc(at.peer.peerId, { subscriptions: [], messages: [await gossipOf(secret)] }),
   };
 }
-
-async function twoNodes(releasedBeatNodes: number) {
-  const options = { registry: new Registry(), limits: { releasedBeatNodes } };
-  const nodes = [await startTestNode(options), await startTestNode(options)] as const;
-  await beatUntil("they hear each other", nodes, () => nodes.every(({ peer }) => peer.presence().size === 1));
-  return nodes;
-}
-
-describe("the beat of release 0.1.0", () => {
-  stopPeersAfterUse();
-
-  it("begins in all of a small market when a released peer listens, and has only the released fields", async () => {
-    const [near, far] = await twoNodes(200);
-    const current = await aListener(far, topics.paced, topics.released);
-    const { heartbeatsReceived } = near.peer;
-    await beatUntil("more beats", [near, far], () => near.peer.heartbeatsReceived > heartbeatsReceived + 2);
-    assert.deepEqual(current.released, []);
-    const old = await aListener(near, topics.released);
-    await beatUntil("it hears both", [near, far], () => old.hasHeard(near) && old.hasHeard(far));
-    for (const data of old.released)
-      assert.deepEqual(
-        Object.keys(JSON.parse(`${Buffer.from(data)}`)),
-        Object.keys(aHeartbeat(far.node)).sort(),
-      );
-  });
-
-  it("stays between a released peer and its neighbours in a large market", async () => {
-    const [near, far] = await twoNodes(1);
-    const current = await aListener(near, topics.paced, topics.released);
-    const old = await aListener(near, topics.released);
-    // If the listeners took long to connect, it has forgotten the other node, and the market would be small.
-    const { heartbeatsReceived } = near.peer;
-    await beatUntil(
-      "it hears the other again",
-      [far],
-      () => near.peer.heartbeatsReceived > heartbeatsReceived,
-    );
-    await beatUntil("it hears its neighbour", [near, far], () => old.released.length > 5);
-    assert.deepEqual([old.hasHeard(near), old.hasHeard(far), current.released], [true, false, []]);
-  });
-});
 
 describe("a market whose nodes send seldom", () => {
   stopPeersAfterUse();
@@ -125,7 +72,7 @@ describe("a market whose nodes send seldom", () => {
   let forward: (key: Hex) => Promise<void>;
   before(async () => {
     hub = await startTestNode({ registry, limits: { dialedNodes: 1 } });
-    ({ forward } = await aListener(hub, topics.paced));
+    ({ forward } = await aListener(hub));
     await untilAllAreHeardBy(hub);
   });
 
@@ -205,7 +152,7 @@ describe("a market whose nodes send seldom", () => {
     const node = await startTestNode({
       registry: Object.assign(new Registry(), { find: (one: Hex) => registry.find(one) }),
     });
-    const peer = await aListener(node, topics.paced);
+    const peer = await aListener(node);
     await peer.announce([...keys, ...keys, ...keys]);
     await eventually("it gets what it has asked for", () => node.peer.presence().has(first));
     const last = keys.at(-1) ?? assert.fail();

@@ -3,11 +3,12 @@ import { beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   canonicalJson,
-  channelName,
   encodeHeartbeat,
   FramedStream,
   heartbeatTopic,
   MIN_HEARTBEAT_GAP_MS,
+  PROTOCOL,
+  peerExchangeName,
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { hexToBytes } from "viem";
@@ -23,6 +24,7 @@ import {
   stopPeersAfterUse,
   type TestNode,
 } from "../network.ts";
+import { renumber } from "../renumber.ts";
 import { startStranger } from "../stranger.ts";
 
 const key = generatePrivateKey();
@@ -71,6 +73,16 @@ describe("two daemons under one key", () => {
     assert.ok((one.counts.twin_heartbeats ?? 0) > 0);
   });
 
+  it("notice each other if their protocol numbers differ", async () => {
+    const twins = [await start(instances.one), await start(instances.two)] as const;
+    await renumber(twins[0].peer, deployment, PROTOCOL - 1);
+    await eventually("both have seen a twin", async () => {
+      await Promise.all([twins[0].beat({ protocol: PROTOCOL - 1 }), twins[1].beat()]);
+      await sleep(MIN_HEARTBEAT_GAP_MS + 50);
+      return twins.every(({ counts }) => counts.twin_heartbeats);
+    });
+  });
+
   it("are not seen where one daemon was restarted", async () => {
     const past = await start(instances.two);
     await eventually("the witness hears it", async () => {
@@ -106,12 +118,11 @@ describe("two daemons under one key", () => {
     const liarsKey = generatePrivateKey();
     registry.register(liarsKey, []);
     const liar = await startStranger(liarsKey);
-    const { chainId, nodeRegistry } = deployment;
     const signer = privateKeyFromRaw(hexToBytes(liarsKey));
-    const signed = await signHeartbeat(signer, heartbeatTopic(chainId, nodeRegistry), forged);
+    const signed = await signHeartbeat(signer, heartbeatTopic(deployment), forged);
     const heartbeat = heartbeatToJson(signed);
     let told = 0;
-    await liar.libp2p.handle(channelName("peers", deployment), async (raw) => {
+    await liar.libp2p.handle(peerExchangeName(deployment), async (raw) => {
       const stream = new FramedStream(raw, { idleMs: 5_000 });
       await stream.writeFrame(canonicalJson({ peers: [], heartbeat }));
       await stream.end();

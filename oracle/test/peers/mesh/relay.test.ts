@@ -1,10 +1,12 @@
 /** The daemon's side of the real program. What happens on the wire is tested in `agent/internal/net/door`. */
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
-import type { DirectoryNode } from "@dekuper/protocol";
+import { type DirectoryNode, PROTOCOL } from "@dekuper/protocol";
 import { signalProcess } from "@dekuper/protocol/host";
+import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { systemClock } from "../../../src/base/clock.ts";
 import { DialPolicy } from "../../../src/peers/guard/policy.ts";
 import { BandwidthMeter } from "../../../src/peers/mesh/measures.ts";
@@ -44,6 +46,12 @@ const aLease = (rank: number, port: number) => ({
   ],
 });
 
+const quiet = {
+  dialPolicy: new DialPolicy({ isLocalNetwork: true }),
+  onLinks: () => undefined,
+  onProblem: () => undefined,
+};
+
 describe("a door", () => {
   it("links two leases again after it was killed, on the same port", async (t) => {
     const [one, other] = [await startDoor(t), await startDoor(t)];
@@ -62,13 +70,16 @@ describe("a door", () => {
 
   it("says why it cannot listen", async (t) => {
     const { door, program } = await startDoor(t);
-    const quiet = {
-      dialPolicy: new DialPolicy({ isLocalNetwork: true }),
-      onLinks: () => undefined,
-      onProblem: () => undefined,
-    };
     const second = new MeshRelay({ program, host: "127.0.0.1", port: door.port, ...quiet });
     await assert.rejects(second.start(), { code: "PORT_TAKEN", message: /address already in use/ });
+  });
+
+  it("does not start with a program of another protocol number", async () => {
+    const program = join(scratchFolder(), "relay");
+    const greeting = JSON.stringify({ port: 1, protocol: PROTOCOL + 1 });
+    writeFileSync(program, `#!/bin/sh\necho '${greeting}'\nexec cat\n`, { mode: 0o755 });
+    const relay = new MeshRelay({ program, port: 0, ...quiet });
+    await assert.rejects(relay.start(), { code: "VERSION_UNSUPPORTED", hint: /links\.program/ });
   });
 
   it("measures the way to another node once, and only to registered doors", async (t) => {

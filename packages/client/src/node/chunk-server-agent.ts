@@ -4,7 +4,7 @@ import { Agent, type RequestOptions, request } from "node:https";
 import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
-import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
+import { DekuperError, MAX_SEALED_BYTES, type PartServerWay } from "@dekuper/protocol/thread";
 import { type Target, tunnelTo } from "@dekuper/protocol/tunnel";
 import { OWN_CONNECTIONS } from "../base/transfer-window.ts";
 import { toUnreachableError } from "../transport/retries.ts";
@@ -92,9 +92,8 @@ export class ChunkServerAgent {
   }
 }
 
-/** Returns TLS options that accept only the server's own certificate, under any host name. Older servers have no certificate. */
-export function tlsOptionsOf({ certificate, ...route }: PartServerWay): ConnectionOptions {
-  if (certificate === undefined) return partServerTls(route);
+/** Returns TLS options that accept only the server's own certificate, under any host name. */
+export function tlsOptionsOf({ certificate }: PartServerWay): ConnectionOptions {
   return {
     minVersion: "TLSv1.3",
     ca: `-----BEGIN CERTIFICATE-----\n${certificate.replace(/.{64}(?!$)/g, "$&\n")}\n-----END CERTIFICATE-----\n`,
@@ -102,9 +101,10 @@ export function tlsOptionsOf({ certificate, ...route }: PartServerWay): Connecti
   };
 }
 
-/** Returns the authorization header for each request. Older servers check the access ticket in the TLS handshake instead. */
-export const authHeadersOf = ({ identity, key, certificate }: PartServerWay): Record<string, string> =>
-  certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
+/** Returns the authorization header for each request. */
+export const authHeadersOf = ({ identity, key }: PartServerWay): Record<string, string> => ({
+  authorization: `Bearer ${identity} ${key}`,
+});
 
 /** Reads a response body, which must not be larger than a chunk. */
 async function readResponseBody(answer: IncomingMessage): Promise<Uint8Array> {

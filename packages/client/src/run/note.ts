@@ -159,7 +159,7 @@ export async function readNote(
   return { ...settingsOf({ spec, secrets }), ...(spec.after && { resumes: spec.after }) };
 }
 
-const MISSING_NOTE_CODES: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
+const MISSING_NOTE_CODES: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT"];
 
 export async function fetchNote(
   { links, key }: AccountSigner,

@@ -13,7 +13,7 @@ import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/pl
 import { hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
-import { hasRemoteController } from "./managed/control.ts";
+import { hasRemoteController, needsNewerProtocol } from "./managed/control.ts";
 import {
   type ExtendRequest,
   isOpenRequest,
@@ -242,6 +242,8 @@ function shouldRetry(
   const isMarkets = code === "NO_NODE_FITS" || code === "TRANSACTION_REVERTED";
   switch (step.kind) {
     case "hire":
+      // A controller leaves the launch to the user's machine.
+      if (record.controller?.isHere && needsNewerProtocol({ details })) return true;
       // `declined` means that no provider could ever accept the task.
       return (
         (terms?.waits || now < (terms?.waitsUntil ?? 0)) &&
@@ -253,7 +255,8 @@ function shouldRetry(
       const { kind, until = 0 } = unassignedSitesOf(record)[step.site] ?? {};
       const isOvertime = isTakenBack(kind) && now > until - TAKEN_BACK_WAIT_SECONDS;
       if (isOvertime && (code === "INSUFFICIENT_FUNDS" || details.isForNow === false)) return false;
-      return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
+      // The last provider may have the run's work, and either side may upgrade in time.
+      return retryable || isMarkets || code === "INSUFFICIENT_FUNDS" || details.protocol !== undefined;
     }
     case "drain":
       // If the failed move had already paused the workers, each retry would restart their commands.

@@ -1,7 +1,6 @@
 /** A lab's board: who has the GPUs of each workstation, and who waits. Each workstation answers for itself. */
 
-import type { QueuedRun, RunningLease } from "@dekuper/protocol";
-import { isDekuperError } from "@dekuper/protocol";
+import { type Heartbeat, isDekuperError, type QueuedRun, type RunningLease } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { pause } from "../base/clock.ts";
 import type { MemberNames } from "../chain/lab-names.ts";
@@ -13,7 +12,7 @@ const LISTEN_MS = 4_000;
 const POLL_MS = 50;
 
 /** Why a workstation's runs are not listed. */
-export type BoardGap = "unreachable" | "not-allowed" | "no-queue";
+export type BoardGap = "unreachable" | "not-allowed" | "no-queue" | "other-protocol";
 
 export interface Board {
   readonly workstations: readonly {
@@ -41,6 +40,7 @@ export async function readQueues(
       return [node, (await readQueue(links, node, signal)) ?? "no-queue"];
     } catch (error) {
       signal?.throwIfAborted();
+      if (isDekuperError(error, "VERSION_UNSUPPORTED")) return [node, "other-protocol"];
       return [node, isDekuperError(error, "NOT_ALLOWED") ? "not-allowed" : "unreachable"];
     }
   };
@@ -84,16 +84,16 @@ export function boardOf(queues: NodeQueues, names: MemberNames | undefined): Boa
 const byTime = (one = Number.MAX_SAFE_INTEGER, other = Number.MAX_SAFE_INTEGER): number => one - other;
 
 /** Listens to the market's heartbeats until each of the nodes is heard or unreachable, for a few seconds at most. */
-export async function readFreeGpus(
+export async function readHeartbeats(
   links: Pick<PeerConnections, "presence" | "isSilent">,
   nodes: readonly Address[],
   signal?: AbortSignal,
-): Promise<ReadonlyMap<Address, number>> {
+): Promise<ReadonlyMap<Address, Heartbeat>> {
   // Counted, not timed, because a process that is loading libp2p on a busy machine hears nothing.
   for (let polls = LISTEN_MS / POLL_MS; ; polls--) {
     const presence = links.presence();
     if (polls === 0 || nodes.every((node) => presence.has(node) || links.isSilent(node)))
-      return new Map([...presence].map(([node, { heartbeat }]) => [node, heartbeat.freeGpus]));
+      return new Map([...presence].map(([node, { heartbeat }]) => [node, heartbeat]));
     await pause(POLL_MS, signal);
   }
 }

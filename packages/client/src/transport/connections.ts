@@ -16,14 +16,11 @@ import {
   DekuperError,
   type Digest,
   directHost,
-  FEATURES,
   FramedStream,
-  isDekuperError,
-  isNewerRelease,
   type LeaseRef,
   linkTypedData,
   type Network,
-  newerThanThis,
+  openChannel,
   type Presence,
   type RequestOf,
   stopLibp2p,
@@ -39,7 +36,6 @@ import { TrustSource } from "../chain/trust-source.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { FileRoute } from "../model/offer.ts";
 import type { UserTrust } from "../model/user-trust.ts";
-import { openChannel } from "./channel-stream.ts";
 import type { DecryptChunk } from "./chunk-connections.ts";
 import {
   type ChunkConnection,
@@ -106,7 +102,8 @@ const ADDRESS_MAX_AGE_MS = 30_000;
 
 /**
  * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: one that the node sent, a refusal
- * by the trust policy, or `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
+ * by the trust policy, `VERSION_UNSUPPORTED` for a node of another protocol number, or `PEER_UNREACHABLE`. Transfers
+ * resume automatically after a connection breaks.
  */
 export type PeerConnections = Pick<ConnectionPool, Exclude<keyof ConnectionPool, "transfers">> &
   Gated &
@@ -120,8 +117,6 @@ class ConnectionPool {
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
   private readonly greeted = new WeakMap<Connection, Promise<unknown>>();
-  /** Nodes that reported a newer release than this client's. */
-  private readonly newer = new Set<Address>();
   private starting: Promise<Dialer> | undefined;
   private hasStarted = false;
   private heartbeats: Promise<void> | undefined;
@@ -345,9 +340,6 @@ class ConnectionPool {
     const stream = await this.open(node, kind, signal);
     try {
       return await use(stream, this.until(signal));
-    } catch (error) {
-      const isUnreadable = isDekuperError(error, "MESSAGE_INVALID") && error.details.from !== "node";
-      throw isUnreadable && this.newer.has(node) ? newerThanThis(`The node's answer to ${kind}`) : error;
     } finally {
       stream.abort(new Error("done"));
     }
@@ -358,7 +350,7 @@ class ConnectionPool {
       let connection = await this.connect(node, signal);
       if (kind === "put" || kind === "get") ({ connection } = await this.files.open(node, connection));
       const until = this.inTime(signal);
-      if (channels[kind].caller === "consumer") await this.greet(node, connection);
+      if (channels[kind].caller === "consumer") await this.greet(connection);
       const stream = await this.stream(connection, kind, until);
       this.failedAt.delete(node);
       return stream;
@@ -387,17 +379,17 @@ class ConnectionPool {
   }
 
   /** Proves to the node which account this client acts for, once per connection. */
-  private async greet(node: Address, connection: Connection): Promise<void> {
+  private async greet(connection: Connection): Promise<void> {
     let greeting = this.greeted.get(connection);
     if (greeting === undefined) {
-      greeting = this.hello(node, connection, this.inTime());
+      greeting = this.hello(connection, this.inTime());
       this.greeted.set(connection, greeting);
       greeting.catch(() => this.greeted.delete(connection));
     }
     await greeting;
   }
 
-  private async hello(node: Address, connection: Connection, signal: AbortSignal): Promise<void> {
+  private async hello(connection: Connection, signal: AbortSignal): Promise<void> {
     const account = this.options.key?.account;
     if (account === undefined)
       throw new DekuperError(
@@ -409,9 +401,7 @@ class ConnectionPool {
     const signature = await account.signTypedData(linkTypedData(this.options.network.deployment, peerId));
     const stream = await this.stream(connection, "hello", signal);
     try {
-      const request = { consumer: account.address, signature, features: [...FEATURES] };
-      const { features } = await ask(stream, "hello", request, signal);
-      if (isNewerRelease(features)) this.newer.add(node);
+      await ask(stream, "hello", { consumer: account.address, signature }, signal);
     } finally {
       stream.abort(new Error("done"));
     }
@@ -423,7 +413,9 @@ class ConnectionPool {
     signal: AbortSignal,
   ): Promise<FramedStream> {
     const { libp2p } = await this.dialer();
-    const stream = await openChannel(libp2p, connection, kind, this.options.network.deployment, signal);
+    const newStream = (name: string) => connection.newStream(name, { signal, runOnLimitedConnection: true });
+    const opener = { peer: connection.remotePeer, peerStore: libp2p.peerStore, newStream };
+    const stream = await openChannel(opener, kind, this.options.network.deployment, signal);
     return new FramedStream(stream, { idleMs: IDLE_TIMEOUT_MS });
   }
 

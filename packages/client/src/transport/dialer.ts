@@ -2,7 +2,7 @@ import {
   DekuperError,
   type DirectoryNode,
   dialAddress,
-  heartbeatTopics,
+  heartbeatTopic,
   type Network,
   rtcConfigurationOf,
 } from "@dekuper/protocol";
@@ -38,14 +38,13 @@ export async function startDialer({
   webRtc,
   labGuard,
 }: DialerOptions): Promise<Dialer> {
-  const topics = Object.values(heartbeatTopics(network.deployment));
   const rtcConfiguration = rtcConfigurationOf(network);
   const all = [
     ...(transports ?? [webSockets()]),
     ...(webRtc ? webRtcTransports(webRtc, { rtcConfiguration }, transports === undefined) : []),
     circuitRelayTransport(),
   ];
-  return new Dialer(await createClientLibp2p(all, topics), lookUp, labGuard);
+  return new Dialer(await createClientLibp2p(all, heartbeatTopic(network.deployment)), lookUp, labGuard);
 }
 
 /**

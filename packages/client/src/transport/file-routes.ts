@@ -123,7 +123,7 @@ export class FileRoutes {
     try {
       return [{ relay, bytesLeft: await this.deps.allowanceAt(relay, this.step()) }];
     } catch (error) {
-      // A relay of release 0.1.0 does not report a quota, and closes each circuit after `FREE_RELAY_BYTES`.
+      // A relay that reports no quota, such as one of another protocol number, still carries `FREE_RELAY_BYTES`.
       return isConnectionFailure(error) ? [] : [{ relay, bytesLeft: FREE_RELAY_BYTES }];
     }
   }

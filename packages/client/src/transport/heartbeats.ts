@@ -1,11 +1,10 @@
 import {
   addressOfPublicKey,
   HeartbeatBook,
-  heartbeatTopics,
+  heartbeatTopic,
   type Network,
   type PeerDirectory,
   type Presence,
-  presentIn,
 } from "@dekuper/protocol";
 import { TopicValidatorResult } from "@libp2p/gossipsub";
 import type { Address } from "viem";
@@ -34,23 +33,20 @@ export function hearHeartbeats(options: {
   readonly stopped: AbortSignal;
 }): () => ReadonlyMap<Address, Presence> {
   const { libp2p, directory, connect, stopped } = options;
-  const books = { paced: new HeartbeatBook(directory), released: new HeartbeatBook(directory) };
-  const topics = heartbeatTopics(options.network.deployment);
+  const book = new HeartbeatBook(directory);
+  const topic = heartbeatTopic(options.network.deployment);
   const { pubsub } = libp2p.services;
-  for (const name of ["paced", "released"] as const) {
-    pubsub.topicValidators.set(topics[name], (from, message) => {
-      if (message.type !== "signed") return TopicValidatorResult.Reject;
-      const isDirect = from.equals(message.from);
-      const judged = books[name].judge(message.data, message.key.raw, isDirect, Date.now());
-      if (judged.kind === "rejected") return TopicValidatorResult.Reject;
-      return judged.kind === "ignored" ? TopicValidatorResult.Ignore : TopicValidatorResult.Accept;
-    });
-    pubsub.subscribe(topics[name]);
-  }
+  pubsub.topicValidators.set(topic, (from, message) => {
+    if (message.type !== "signed") return TopicValidatorResult.Reject;
+    const judged = book.judge(message.data, message.key.raw, from.equals(message.from), Date.now());
+    if (judged.kind === "rejected") return TopicValidatorResult.Reject;
+    return judged.kind === "ignored" ? TopicValidatorResult.Ignore : TopicValidatorResult.Accept;
+  });
+  pubsub.subscribe(topic);
 
-  const backfill = new HeartbeatBackfill({ ...options, book: books.paced, topic: topics.paced });
+  const backfill = new HeartbeatBackfill({ ...options, book, topic });
   const catchUp = () => {
-    const neighbours = pubsub.getSubscribers(topics.paced).filter((peer) => peer.type === "secp256k1");
+    const neighbours = pubsub.getSubscribers(topic).filter((peer) => peer.type === "secp256k1");
     void backfill.from(neighbours.map(({ publicKey }) => addressOfPublicKey(publicKey.raw)));
   };
   pubsub.addEventListener("subscription-change", catchUp);
@@ -73,5 +69,5 @@ export function hearHeartbeats(options: {
     pause(POLL_INTERVAL_MS, stopped).then(keepConnected, () => undefined);
   };
   void keepConnected();
-  return () => presentIn(Object.values(books), Date.now());
+  return () => book.present(Date.now());
 }

@@ -19,7 +19,7 @@ export type TransportFactory = (components: any) => Transport;
 /** Starts a light libp2p peer that only dials. It has a temporary key and listens on no address. */
 export async function createClientLibp2p(
   transports: readonly TransportFactory[],
-  topics: readonly string[],
+  topic: string,
 ): Promise<ClientLibp2p> {
   const libp2p = await createLibp2p({
     addresses: { listen: [] },
@@ -35,7 +35,7 @@ export async function createClientLibp2p(
       ping: ping(),
       pubsub: gossipsub({
         globalSignaturePolicy: "StrictSign",
-        allowedTopics: [...topics],
+        allowedTopics: [topic],
         emitSelf: false,
         fallbackToFloodsub: false,
         maxInboundDataLength: 64 * 1024,

@@ -33,7 +33,7 @@ export interface OwnerConsoleOptions {
   readonly nodes: readonly Address[];
   /** Signs with the owner's wallet. */
   readonly sign: (typedData: TypedDataDefinition) => Promise<Hex>;
-  /** Makes each signature last three days. Daemons accept that only from contract wallets, and since release 0.5.0. */
+  /** Makes each signature last three days. Daemons accept that only from contract wallets. */
   readonly isMultisig?: boolean | undefined;
 }
 

@@ -1,11 +1,4 @@
-import {
-  DekuperError,
-  isDekuperError,
-  msg,
-  type QueuedRun,
-  type RunningLease,
-  refusalMessage,
-} from "@dekuper/protocol";
+import { DekuperError, msg, type QueuedRun, type RunningLease, refusalMessage } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import type { PeerConnections } from "./connections.ts";
@@ -18,24 +11,18 @@ export interface NodeQueue {
 }
 
 /**
- * Reads a node's queue. Returns undefined if it keeps none, because it serves everybody or runs an earlier release. Throws
- * `NOT_ALLOWED` unless the key of `links` may order there.
+ * Reads a node's queue. Returns undefined if it keeps none, because it serves everybody. Throws `NOT_ALLOWED` unless the key
+ * of `links` may order there.
  */
 export async function readQueue(
   links: Pick<PeerConnections, "ask">,
   node: Address,
   signal?: AbortSignal,
 ): Promise<NodeQueue | undefined> {
-  try {
-    const answer = await links.ask(node, "queue", {}, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
-    if (!("refused" in answer)) return answer;
-    if (answer.refused.reason === "no-queue") return undefined;
-    throw new DekuperError("NOT_ALLOWED", msg`The queue cannot be read: ${refusalMessage(answer.refused)}.`, {
-      details: { node, reason: answer.refused.reason },
-    });
-  } catch (error) {
-    if (isDekuperError(error, "VERSION_UNSUPPORTED") && error.details.upgrade === "provider")
-      return undefined;
-    throw error;
-  }
+  const answer = await links.ask(node, "queue", {}, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
+  if (!("refused" in answer)) return answer;
+  if (answer.refused.reason === "no-queue") return undefined;
+  throw new DekuperError("NOT_ALLOWED", msg`The queue cannot be read: ${refusalMessage(answer.refused)}.`, {
+    details: { node, reason: answer.refused.reason },
+  });
 }

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import { channelNames, encodeAnswer, FramedStream, registryPublicKey } from "@dekuper/protocol";
+import { channelName, encodeAnswer, FramedStream, registryPublicKey } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { identify } from "@libp2p/identify";
 import { noise } from "@libp2p/noise";
@@ -59,10 +59,13 @@ async function aNode(t: TestContext, suffix: string, partsPort = 1): Promise<num
   const answers = [
     ["hello", encodeAnswer("hello", {})],
     ["allowance", encodeAnswer("allowance", { bytes: 0 })],
-    ["parts", encodeAnswer("parts", { port: partsPort, identity: "test", key: zeroHash })],
+    [
+      "parts",
+      encodeAnswer("parts", { port: partsPort, identity: "test", key: zeroHash, certificate: "AAAA" }),
+    ],
   ] as const;
   for (const [kind, answer] of answers)
-    await libp2p.handle(channelNames(kind, aNetwork().deployment), async (raw) => {
+    await libp2p.handle(channelName(kind, aNetwork().deployment), async (raw) => {
       const stream = new FramedStream(raw, { idleMs: 60_000 });
       await stream.readFrame(2 ** 16);
       await stream.writeFrame(answer);

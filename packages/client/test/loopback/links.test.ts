@@ -152,8 +152,8 @@ describe("links to a node over libp2p", () => {
     await rejects(links.get(address, name), { code: "BLOB_CORRUPT" });
   });
 
-  it("moves parts over TLS where the node has a part server, and over libp2p once that is gone", async () => {
-    const server = await startFakePartServer(node.parts);
+  it("moves parts over TLS where the node has a part server, and over libp2p once that is gone", async (t) => {
+    const server = await startFakePartServer(t, node.parts);
     node.answers.parts = async () => server.access;
     const fast = linksOf();
     const [one, other] = [aPart(900_000, 5), aPart(800_000, 6)];

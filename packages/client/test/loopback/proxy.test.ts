@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { describe, it, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import {
-  channelNames,
+  channelName,
   type DirectoryNode,
   encodeAnswer,
   FramedStream,
@@ -44,7 +44,7 @@ async function aNode(t: TestContext, listen: string) {
     ["hello", encodeAnswer("hello", {})],
     ["allowance", encodeAnswer("allowance", { bytes: 7 })],
   ] as const)
-    await libp2p.handle(channelNames(kind, aNetwork().deployment), async (raw) => {
+    await libp2p.handle(channelName(kind, aNetwork().deployment), async (raw) => {
       const stream = new FramedStream(raw, { idleMs: 60_000 });
       await stream.readFrame(2 ** 16);
       await stream.writeFrame(answer);

@@ -1,4 +1,11 @@
-import { DekuperError, type Digest, type RequestOf, type TreePart } from "@dekuper/protocol";
+import {
+  DekuperError,
+  type Digest,
+  PROTOCOL,
+  protocolMismatch,
+  type RequestOf,
+  type TreePart,
+} from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { PeerConnections } from "../../src/transport/connections.ts";
 import { withTrustGate } from "../../src/transport/trust-gate.ts";
@@ -27,7 +34,13 @@ export function linksOf(
   const reach = async (node: Address, channel: string, signal?: AbortSignal): Promise<Provider> => {
     signal?.throwIfAborted();
     trust.onRequest(at(node), channel);
-    if (at(node).state === "up" && !at(node).isUnreachable && !program.isCutOff) return at(node);
+    if (at(node).state === "up" && !at(node).isUnreachable && !program.isCutOff) {
+      // Every program has this release's code, so only the difference of the numbers counts.
+      const ahead = at(node).protocol - program.protocol;
+      if (ahead === 0) return at(node);
+      await program.wait(50, signal);
+      throw protocolMismatch("node", PROTOCOL + ahead);
+    }
     await program.wait(world.random.between(1_000, DIAL_MS - 1), signal).catch((error: Error) => {
       if (error?.name !== "TimeoutError") throw error;
     });

@@ -1,3 +1,4 @@
+import { PROTOCOL } from "@dekuper/protocol";
 import type { Effect, World } from "./world.ts";
 
 const never = (): Promise<never> => new Promise(() => undefined);
@@ -9,6 +10,7 @@ export class Program {
   /** Ctrl-C. */
   readonly interrupt = new AbortController();
   isAlive = true;
+  protocol = PROTOCOL;
   /** True if it never crashes, and its own RPC always works. */
   isReliable = false;
   /** True if it reaches no provider. */

@@ -1,7 +1,7 @@
 /** The messages that AllowanceRegistry accepts, and the rule by which providers admit allowances. See docs/internals/chain.md. */
 import { type Address, isAddressEqual, type PublicClient, zeroAddress } from "viem";
 import { allowanceRegistryAbi } from "../abi/allowanceRegistry.ts";
-import { hasOpenVoucher } from "../released/vouchers.ts";
+import { hasOpenVoucher } from "../older-formats/vouchers.ts";
 import type { Deployment } from "./deployment.ts";
 
 /** How many levels below an account are admitted and listed. The managed run of a lab member's CI job is at level three. */

@@ -11,7 +11,7 @@ import type { Digest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
-import { newerThanThis } from "../wire/features.ts";
+import { newerThanThis } from "../wire/version-errors.ts";
 import { incidentsSchema } from "./incidents.ts";
 import { MAX_INDEX_CHUNKS, MAX_TREE_ENTRIES } from "./limits.ts";
 import { parseLongJson } from "./long-json.ts";

@@ -1,7 +1,6 @@
 /**
  * Encodes, sends and validates the requests and responses that channels.ts defines. Everything from a peer is checked
- * against its schema, and a peer's failure is rethrown as a `DekuperError`. Messages to peers on Dekuper 0.1.0 are
- * downgraded here.
+ * against its schema, and a peer's failure is rethrown as a `DekuperError`.
  */
 
 import { z } from "zod";
@@ -9,7 +8,6 @@ import { messageJson, parseJson } from "../base/canonical-json.ts";
 import type { Digest } from "../base/digest.ts";
 import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
-import { isLegacyPeer, toLegacyErrorCode, toLegacyRequest, toLegacyResponse } from "../released/translate.ts";
 import { requireName } from "../sealed/task-key.ts";
 import { type AnswerOf, answerBytesOf, type ChannelKind, channels, type RequestOf } from "./channels.ts";
 import { FEATURES, featuresNeededBy, lacksFeatures, missingFeatures } from "./features.ts";
@@ -25,17 +23,9 @@ const failureSchema = z.object({
   failure: z.object({ code: z.string().max(64), message: z.string().max(512) }),
 });
 
-/** The stream that a message will be sent on. Its negotiated protocol shows whether the peer needs the legacy format. */
-type RecipientStream = Pick<FramedStream, "protocol">;
-
-/** Encodes a request for its channel. Throws `VERSION_UNSUPPORTED` if the node at the end of `to` is too old for it. */
-export function encodeRequest<Kind extends ChannelKind>(
-  kind: Kind,
-  request: RequestOf<Kind>,
-  to?: RecipientStream,
-): Uint8Array {
-  const json = z.encode(channels[kind].request as z.ZodType, request);
-  return messageJson(to && isLegacyPeer(to) ? toLegacyRequest(kind, json) : json);
+/** Encodes a request for its channel. */
+export function encodeRequest<Kind extends ChannelKind>(kind: Kind, request: RequestOf<Kind>): Uint8Array {
+  return messageJson(z.encode(channels[kind].request as z.ZodType, request));
 }
 
 /** Parses a request from an untrusted peer. Throws as `checkRequest` does. */
@@ -60,23 +50,17 @@ export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknow
 }
 
 /** Encodes the JSON header of a successful response. */
-export function encodeAnswer<Kind extends ChannelKind>(
-  kind: Kind,
-  answer: AnswerOf<Kind>,
-  to?: RecipientStream,
-): Uint8Array {
-  const json = z.encode(channels[kind].answer as z.ZodType, answer);
-  return messageJson({ answer: to && isLegacyPeer(to) ? toLegacyResponse(kind, json) : json });
+export function encodeAnswer<Kind extends ChannelKind>(kind: Kind, answer: AnswerOf<Kind>): Uint8Array {
+  return messageJson({ answer: z.encode(channels[kind].answer as z.ZodType, answer) });
 }
 
 /** Encodes an error response. The reason is revealed to the peer only if the error is a `DekuperError`. */
-export function encodeFailure(error: unknown, to?: RecipientStream): Uint8Array {
+export function encodeFailure(error: unknown): Uint8Array {
   const { code, message } =
     error instanceof DekuperError
       ? error
       : { code: "INTERNAL", message: "The node failed. Its log shows the reason." };
-  const known = to && isLegacyPeer(to) ? toLegacyErrorCode(code) : code;
-  return messageJson({ failure: { code: known, message: message.slice(0, 512) } });
+  return messageJson({ failure: { code, message: message.slice(0, 512) } });
 }
 
 /** Sends a request and reads the answer's header. Throws the peer's error, or `PEER_UNREACHABLE`. */
@@ -86,7 +70,7 @@ export async function ask<Kind extends ChannelKind>(
   request: RequestOf<Kind>,
   signal?: AbortSignal,
 ): Promise<AnswerOf<Kind>> {
-  await stream.writeFrame(encodeRequest(kind, request, stream), signal);
+  await stream.writeFrame(encodeRequest(kind, request), signal);
   return readResponse(stream, kind, signal);
 }
 

@@ -1,41 +1,33 @@
 import type { Address } from "viem";
 import type { ChannelKind } from "./channels.ts";
+import { PROTOCOL } from "./protocol-number.ts";
 
-/**
- * The supported protocol versions, preferred first. Version 2 ignores unknown fields, and version 1 is what Dekuper 0.1.0
- * speaks.
- */
-export const CHANNEL_VERSIONS = [2, 1] as const;
-
-interface MarketId {
+export interface MarketId {
   readonly chainId: number;
   readonly taskRegistry: Address;
 }
 
 /** The names of libp2p protocols contain the chain id and the TaskRegistry, so peers of different markets cannot talk to each other. */
-const protocolPrefix = ({ chainId, taskRegistry }: MarketId) =>
+const protocolPrefix = ({ chainId, taskRegistry }: MarketId): string =>
   `/dekuper/${chainId}/${taskRegistry.toLowerCase()}/`;
 
-/** Returns the name of a channel's libp2p protocol. */
-export function channelName(kind: ChannelKind | "peers", market: MarketId, version = 1): string {
-  return `${protocolPrefix(market)}${kind}/${version}`;
-}
-
-/** Returns the names of all versions of a channel, the preferred one first. */
-export function channelNames(kind: ChannelKind, market: MarketId): string[] {
-  return CHANNEL_VERSIONS.map((version) => channelName(kind, market, version));
+/** Returns the name of a channel's libp2p protocol, which only peers with the same protocol number share. */
+export function channelName(kind: ChannelKind, market: MarketId, protocol = PROTOCOL): string {
+  return `${protocolPrefix(market)}${kind}/${protocol}`;
 }
 
 /**
- * Tells which side must upgrade when caller and node share no version of a channel. `protocols` lists what the node
- * serves. Returns undefined if the node serves no channel of this market.
+ * Returns the name of the libp2p protocol on which nodes exchange addresses and heartbeats. It is the same for every
+ * protocol number, so that two daemons with one key notice each other even if one of them was upgraded.
  */
-export function whoMustUpgrade(
-  kind: ChannelKind,
-  market: MarketId,
-  protocols: readonly string[],
-): "caller" | "node" | undefined {
-  const prefix = protocolPrefix(market);
-  if (protocols.some((name) => name.startsWith(`${prefix}${kind}/`))) return "caller";
-  return protocols.some((name) => name.startsWith(prefix)) ? "node" : undefined;
+export const peerExchangeName = (market: MarketId): string => `${protocolPrefix(market)}peers/1`;
+
+/** Reads a node's protocol number from the names that it serves. Every release serves `hello`. */
+export function protocolOfNames(names: readonly string[], market: MarketId): number | undefined {
+  const hello = `${protocolPrefix(market)}hello/`;
+  const numbers = names
+    .filter((name) => name.startsWith(hello))
+    .map((name) => Number(name.slice(hello.length)))
+    .filter(Number.isSafeInteger);
+  return numbers.length === 0 ? undefined : Math.max(...numbers);
 }

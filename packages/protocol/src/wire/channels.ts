@@ -94,13 +94,11 @@ type CallerRole =
 const chunkServerAccessSchema = z.object({
   /** The TCP port, on the same host as the libp2p connection. */
   port: count(65_535).min(1),
+  /** `identity` and `key` are a bearer ticket. */
   identity: printable(128),
   key: hex32,
-  /**
-   * The server's certificate, as DER in base64. If it is set, `identity` and `key` are a bearer ticket. Otherwise they are
-   * a TLS pre-shared key, as in Dekuper 0.2.0.
-   */
-  certificate: z.base64().max(1024).optional(),
+  /** The server's certificate, as DER in base64. The client accepts no other. */
+  certificate: z.base64().max(1024),
 });
 
 interface ChannelDefinition {
@@ -122,14 +120,11 @@ interface ChannelDefinition {
  * and limits from these definitions. Readers ignore fields that they do not know, so a release may add optional ones.
  */
 export const channels = {
-  /**
-   * Signs in: proves which consumer a client acts for (see `linkTypedData`). Clients send it once per connection. Both
-   * sides also list the features that they support.
-   */
+  /** Signs in: proves which consumer a client acts for (see `linkTypedData`). Clients send it once per connection. */
   hello: {
     caller: "anybody",
-    request: z.object({ consumer: address, signature: hexBytes(65), features: featuresSchema.optional() }),
-    answer: z.object({ features: featuresSchema.optional() }),
+    request: z.object({ consumer: address, signature: hexBytes(65) }),
+    answer: z.object({}),
   },
   /** Asks a node for its price. The node reserves nothing. */
   offer: {

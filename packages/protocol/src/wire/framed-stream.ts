@@ -3,8 +3,6 @@ import { DekuperError } from "../base/errors.ts";
 
 /** The part of libp2p 3's `Stream` that framing needs. Declared here so that `protocol/` does not import libp2p. */
 export interface ByteStream {
-  /** The libp2p protocol that both sides have agreed on. */
-  readonly protocol?: string | undefined;
   send(data: Uint8Array): boolean;
   close(options?: { signal?: AbortSignal }): Promise<void>;
   abort(error: Error): void;
@@ -68,11 +66,6 @@ export class FramedStream {
       this.wake?.();
       this.wakeWriter?.();
     });
-  }
-
-  /** The libp2p protocol that both sides have agreed on: see `channelNames`. */
-  get protocol(): string | undefined {
-    return this.stream.protocol;
   }
 
   /** Reads at least one and at most `max` bytes. Returns undefined at the end. */

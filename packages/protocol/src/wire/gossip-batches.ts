@@ -1,4 +1,4 @@
-/** This many of the largest heartbeats fit the limits of every release's reader: 64 messages and 64 KiB. */
+/** This many of the largest heartbeats fit the limits of a reader: 64 messages and 64 KiB. */
 const MAX_MESSAGES_PER_RPC = 32;
 
 interface Rpc {
@@ -15,7 +15,7 @@ interface Router {
 /**
  * gossipsub sends all messages that a peer has missed in one RPC. A reader that gets too large an RPC closes the stream and
  * forgets the sender's topics, although the connection stays open. So this peer splits its answers, and asks for only a few
- * messages at a time, because released peers do not split theirs.
+ * messages at a time, so that no peer needs a larger answer.
  */
 export function limitGossipBatches(router: Router): void {
   const [handleIHave, sendRpc] = [router.handleIHave?.bind(router), router.sendRpc?.bind(router)];

@@ -27,7 +27,7 @@ export type HeartbeatVerdict =
   /** Dropped, and the sender is to blame: honest peers never forward such a message. */
   | { readonly kind: "rejected"; readonly reason: string };
 
-/** Checks the heartbeats of one topic, and remembers the newest one of each registered node. Both the daemon and the browser use it. */
+/** Checks heartbeats, and remembers the newest one of each registered node. Both the daemon and the browser use it. */
 export class HeartbeatBook {
   private readonly directory: PeerDirectory;
   private readonly entries = new Map<Address, Presence>();
@@ -91,19 +91,4 @@ export class HeartbeatBook {
     }
     return present;
   }
-}
-
-/**
- * Returns the nodes that are online on any topic, each with its newest heartbeat. Heartbeats on the legacy topic carry no
- * health, so they inherit it from the paced topic, whose book must come first.
- */
-export function presentIn(books: readonly HeartbeatBook[], nowMs: number): ReadonlyMap<Address, Presence> {
-  const present = new Map<Address, Presence>();
-  for (const book of books)
-    for (const [node, entry] of book.present(nowMs)) {
-      const { issuedAt = -1, health } = present.get(node)?.heartbeat ?? {};
-      if (entry.heartbeat.issuedAt > issuedAt)
-        present.set(node, health ? { ...entry, heartbeat: { health, ...entry.heartbeat } } : entry);
-    }
-  return present;
 }

@@ -1,14 +1,13 @@
 /**
- * Nodes gossip signed heartbeats to show that they are online and how many GPUs are free. There are two topics. On the
- * `paced` topic, the interval grows with the number of nodes, which bounds the traffic. The `released` topic serves peers
- * on Dekuper 0.1.0, and has a fixed interval.
+ * Nodes gossip signed heartbeats to show that they are online and how many GPUs are free. The interval grows with the
+ * number of nodes, which bounds the traffic. The topic and the format are the same for every protocol number, so that a
+ * node with another number is never taken for a dead one.
  */
 
 import type { Address } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson, tryParseJson } from "../base/canonical-json.ts";
 import { address, count } from "../base/codecs.ts";
-import { toLegacyHeartbeat } from "../released/translate.ts";
 import { nodeHealthSchema } from "./node-health.ts";
 
 /** Maximum size of a heartbeat, in bytes. */
@@ -25,6 +24,8 @@ const MAX_INTERVAL_MS = 10 * 60_000;
 
 const heartbeatSchema = z.object({
   version: z.literal(1),
+  /** The node's protocol number. The topic is older than this field. */
+  protocol: count(2 ** 31).default(2),
   node: address,
   /**
    * A random id of the daemon's state folder. If a node sees a different id under its own key, a second daemon is using
@@ -38,38 +39,20 @@ const heartbeatSchema = z.object({
   /** Number of free GPUs. */
   freeGpus: count(1_000_000),
   leases: count(1_000_000),
-  /** Older daemons do not report their health. */
   health: nodeHealthSchema.optional(),
   /** Longest time until the node's next heartbeat, in milliseconds. Default: `HEARTBEAT_INTERVAL_MS`. */
   intervalMs: count(2 ** 53 - 1).optional(),
-  /** True if one of the node's peers listens only to the legacy 0.1.0 topic, so all nodes should publish there too. */
-  hasReleasedPeer: z.boolean().optional(),
 });
 /** A node's sign of life on the peer network. Gossipsub's StrictSign signs it with the node's own key. */
 export type Heartbeat = z.output<typeof heartbeatSchema>;
 
 /** Topic of one market's heartbeats: chain and registry are part of the name. */
-export function heartbeatTopic(chainId: number, nodeRegistry: Address): string {
-  return `/dekuper/${chainId}/${nodeRegistry.toLowerCase()}/heartbeat/1`;
+export function heartbeatTopic(market: { readonly chainId: number; readonly nodeRegistry: Address }): string {
+  return `/dekuper/${market.chainId}/${market.nodeRegistry.toLowerCase()}/heartbeat/2`;
 }
 
 /**
- * The two heartbeat topics. `released` is the legacy 0.1.0 topic, on which nodes send every two seconds regardless of
- * market size.
- */
-export type HeartbeatTopics = Readonly<Record<"paced" | "released", string>>;
-
-/**
- * Returns a market's heartbeat topics. Subscribe to `paced` first, because a peer with only `released` is assumed to run
- * Dekuper 0.1.0.
- */
-export function heartbeatTopics(market: { chainId: number; nodeRegistry: Address }): HeartbeatTopics {
-  const released = heartbeatTopic(market.chainId, market.nodeRegistry);
-  return { paced: released.replace(/1$/, "2"), released };
-}
-
-/**
- * Returns the heartbeat interval for the `paced` topic. It grows with the number of nodes, so that total traffic stays
+ * Returns the heartbeat interval. It grows with the number of nodes, so that total traffic stays
  * constant.
  */
 export function heartbeatIntervalMs(liveNodes: number): number {
@@ -84,13 +67,8 @@ export function presenceTimeoutMs({ intervalMs = 0 }: Heartbeat): number {
 const clampInterval = (intervalMs: number) =>
   Math.min(MAX_INTERVAL_MS, Math.max(HEARTBEAT_INTERVAL_MS, intervalMs));
 
-export function encodePacedHeartbeat(heartbeat: Heartbeat): Uint8Array {
-  return canonicalJson(heartbeat);
-}
-
-/** Encodes a heartbeat for the legacy 0.1.0 topic, whose readers reject newer fields. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
-  return canonicalJson(toLegacyHeartbeat(heartbeat));
+  return canonicalJson(heartbeat);
 }
 
 /** Parses an untrusted heartbeat. Returns undefined if it is not valid. */

@@ -5,7 +5,7 @@ import { address } from "../base/codecs.ts";
 export const MAX_ASKED_HEARTBEATS = 32;
 
 /**
- * Asks a node for the latest heartbeats that it has received from these nodes on the `paced` topic, with their gossipsub
+ * Asks a node for the latest heartbeats that it has received from these nodes, with their gossipsub
  * signatures.
  */
 export const heartbeatsChannel = {

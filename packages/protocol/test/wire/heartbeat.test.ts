@@ -3,15 +3,16 @@ import { describe, it } from "node:test";
 import { privateKeyToAccount } from "viem/accounts";
 import {
   type Address,
+  canonicalJson,
   compressedPublicKey,
   decodeHeartbeat,
   encodeHeartbeat,
-  encodePacedHeartbeat,
   type Heartbeat,
   HeartbeatBook,
   heartbeatProblem,
+  heartbeatTopic,
   PRESENCE_TIMEOUT_MS,
-  presentIn,
+  PROTOCOL,
 } from "../../src/index.ts";
 import { deployment } from "../builders.ts";
 
@@ -19,6 +20,7 @@ const { address: node, publicKey } = privateKeyToAccount(`0x${"42".repeat(32)}`)
 const issuedAt = 1_700_000_000_000;
 const heartbeat: Heartbeat = {
   version: 1,
+  protocol: PROTOCOL,
   node,
   instanceId: "ab".repeat(16),
   seq: 5,
@@ -30,12 +32,19 @@ const heartbeat: Heartbeat = {
 describe("a heartbeat", () => {
   it("is read back", () => assert.deepEqual(decodeHeartbeat(encodeHeartbeat(heartbeat)), heartbeat));
 
-  it("carries health only on the paced topic, and accepts a state that a newer release adds", () => {
+  it("carries health, and accepts a state that a newer release adds", () => {
     const draining = { ...heartbeat, health: "draining" } as const;
-    assert.deepEqual(decodeHeartbeat(encodePacedHeartbeat(draining)), draining);
-    assert.deepEqual(encodeHeartbeat(draining), encodeHeartbeat(heartbeat));
-    const newer = encodePacedHeartbeat({ ...heartbeat, health: "asleep" as never });
+    assert.deepEqual(decodeHeartbeat(encodeHeartbeat(draining)), draining);
+    const newer = encodeHeartbeat({ ...heartbeat, health: "asleep" as never });
     assert.equal(decodeHeartbeat(newer)?.health, "unknown");
+  });
+
+  it("has one topic and one format for all protocol numbers", () => {
+    assert.match(heartbeatTopic(deployment), /\/heartbeat\/2$/);
+    const { protocol: _, ...unnumbered } = heartbeat;
+    assert.deepEqual(decodeHeartbeat(canonicalJson(unnumbered)), { ...heartbeat, protocol: 2 });
+    const later = { ...heartbeat, protocol: PROTOCOL + 1 };
+    assert.deepEqual(decodeHeartbeat(encodeHeartbeat(later)), later);
   });
 
   it("is refused when it is too large, no JSON, or has a wrong field", () => {
@@ -78,14 +87,6 @@ describe("a book of heartbeats", () => {
   it("blames the node itself if it is not registered, and not a neighbour that passes it on", () => {
     assert.equal(judge(bookOf()), "rejected");
     assert.equal(judge(bookOf(), {}, false), "ignored");
-  });
-
-  it("keeps a node's health when its newest heartbeat came on the legacy topic", () => {
-    const [paced, legacy] = [bookOf(node), bookOf(node)];
-    paced.backfill({ ...heartbeat, health: "degraded" }, issuedAt);
-    judge(legacy, { issuedAt: issuedAt + 2_000, freeGpus: 1 });
-    const newest = presentIn([paced, legacy], issuedAt).get(node)?.heartbeat;
-    assert.deepEqual([newest?.freeGpus, newest?.health], [1, "degraded"]);
   });
 
   it("drops a flood", () => {

@@ -5,7 +5,6 @@ import type { PeerDirectory } from "../../src/wire/directory.ts";
 import {
   decodeHeartbeat,
   encodeHeartbeat,
-  encodePacedHeartbeat,
   MAX_HEARTBEAT_BYTES,
   MAX_HEARTBEAT_SKEW_MS,
 } from "../../src/wire/heartbeat.ts";
@@ -45,8 +44,7 @@ fuzz("heartbeats", {
       const heartbeat = decodeHeartbeat(bytes);
       if (heartbeat === undefined) return "dropped";
       assert.ok(bytes.length <= MAX_HEARTBEAT_BYTES);
-      assert.deepEqual(decodeHeartbeat(encodePacedHeartbeat(heartbeat)), heartbeat);
-      assert.equal(decodeHeartbeat(encodeHeartbeat(heartbeat))?.seq, heartbeat.seq);
+      assert.deepEqual(decodeHeartbeat(encodeHeartbeat(heartbeat)), heartbeat);
       return "read";
     },
   }),

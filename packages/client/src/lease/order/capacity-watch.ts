@@ -3,7 +3,7 @@
  * to the providers that were busy costs none. So a waiting run asks only those, and searches again once one has room.
  */
 
-import { isPassing, type Presence, type RequestOf } from "@dekuper/protocol";
+import { isDekuperError, isPassing, type Presence, type RequestOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { backoff } from "../../base/polling.ts";
@@ -76,7 +76,10 @@ export class CapacityWatch {
     Object.assign(watched, { isAsking: true, askedAt: now, tries: watched.tries + 1 });
     const answer = await connectionsFor(this.#links, watched.choice)
       .ask(watched.node, "offer", watched.request, timeoutSignal(REQUEST_TIMEOUT_MS))
-      .catch(() => undefined); // a silent node has no room to offer, and is asked again
+      .catch((error: unknown) => {
+        // A silent node has no room to offer, and is asked again. One that was upgraded will never have any.
+        this.#hasNews ||= isDekuperError(error, "VERSION_UNSUPPORTED");
+      });
     watched.isAsking = false;
     if (answer === undefined) return;
     // A node that was down or drained at the search turns out to have a queue, which the run must join.

@@ -8,6 +8,7 @@ import {
   onCommandLine,
   option,
   parseImage,
+  protocolMismatch,
   setting,
 } from "@dekuper/protocol";
 import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
@@ -19,7 +20,6 @@ import type { PreparedTask } from "../../task/task.ts";
 export const UNLISTED_NODE_REASON = "is not among this market's providers";
 
 const NO_PROVIDER_MESSAGE = "There is no provider on the market now.";
-const OLD_NODE_HINT = msg`Only a newer provider can get private hf:// inputs without your token. ${SEND_TOKEN_HINT}`;
 const INTERRUPTIBLE_HINT = msg`If the task can resume from a checkpoint, accept preemption with ${option("interruptible", "`--interruptible`")}.`;
 
 /** Builds the error that explains why no provider accepts a task. It is retryable if a provider may accept it later. */
@@ -34,18 +34,21 @@ export function noProviderError(
   declined: readonly DeclinedOffer[],
 ): DekuperError {
   const busy = firstToBeFree(declined);
-  const outdated = declined.find(({ mustUpgrade }) => mustUpgrade);
+  const outdated = newestOtherProtocol(declined) ?? declined.find(({ mustUpgrade }) => mustUpgrade);
   const details = {
     declined: declined.length,
     ...(busy && { busy: `${busy.provider}: ${busy.words}` }),
     ...(busy?.freeAt && { freeAt: busy.freeAt }),
   };
-  if (outdated !== undefined && busy === undefined)
+  if (outdated !== undefined && busy === undefined) {
+    const mismatch =
+      outdated.protocol === undefined ? undefined : protocolMismatch("node", outdated.protocol);
     return new DekuperError(
       "VERSION_UNSUPPORTED",
       `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
-      { details, ...(spec && needsHubLinks(spec) && { hint: OLD_NODE_HINT }) },
+      { details: { ...details, ...mismatch?.details }, ...(mismatch && { hint: mismatch.hint }) },
     );
+  }
   if (busy === undefined && declined.some(({ distrust }) => distrust === "unverified"))
     return new DekuperError(
       "ENDORSEMENTS_UNREADABLE",
@@ -134,6 +137,12 @@ function trustRemediesFor(
       ? msg`${TRUST_REMEDIES}${onCommandLine(" The task file's `only` counts once you have run `dekuper approve`.")}`
       : TRUST_REMEDIES;
 }
+
+/** Returns the provider with the highest of the other protocol numbers, because an upgrade here would reach that one. */
+export const newestOtherProtocol = (declined: readonly DeclinedOffer[]): DeclinedOffer | undefined =>
+  declined
+    .filter(({ protocol }) => protocol !== undefined)
+    .sort((one, other) => (other.protocol ?? 0) - (one.protocol ?? 0))[0];
 
 /** Returns the provider that expects room first, or else any that may accept the task later. */
 export const firstToBeFree = (declined: readonly DeclinedOffer[]): DeclinedOffer | undefined =>

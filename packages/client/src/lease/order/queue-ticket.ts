@@ -4,7 +4,7 @@
  * short runs can use its reservations until then.
  */
 
-import { isPassing, UNKNOWN_TIME } from "@dekuper/protocol";
+import { isDekuperError, isPassing, UNKNOWN_TIME } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { type Clock, timeoutSignal, unixSecondsOf } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -158,11 +158,16 @@ export class QueueTicket {
       ...together,
     };
     const ask = async (): Promise<void> => {
+      let isUpgraded = false;
       const answer = await connectionsFor(this.#links, choice)
         .ask(node, "wait", wait, timeoutSignal(QUEUE_TIMEOUT_MS))
-        .catch(() => undefined); // a silent node keeps the ticket, and is asked again
+        .catch((error: unknown): undefined => {
+          // A silent node keeps the ticket, and is asked again.
+          isUpgraded = isDekuperError(error, "VERSION_UNSUPPORTED");
+        });
       queue.answer = answer && !("refused" in answer) ? answer : undefined;
-      queue.isClosed = answer !== undefined && "refused" in answer && !isPassing(answer.refused);
+      queue.isClosed =
+        isUpgraded || (answer !== undefined && "refused" in answer && !isPassing(answer.refused));
       queue.asking = undefined;
     };
     queue.askedAt = now;

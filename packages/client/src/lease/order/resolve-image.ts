@@ -2,6 +2,7 @@ import {
   allowRegistryHint,
   DekuperError,
   isImageByDigest,
+  mismatchedProtocolOf,
   msg,
   parseTag,
   refusalWords,
@@ -13,6 +14,7 @@ import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { connectionsFor, trustOf } from "../../transport/trust-gate.ts";
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 
@@ -52,6 +54,7 @@ export async function resolveImageAtNodes(from: {
   const untrusted = asked.length === 0 && declined.some(({ distrust }) => distrust);
   let why = untrusted ? "no provider that you trust has looked it up" : "no provider has looked it up";
   let isUnlisted = false;
+  const failures: unknown[] = [];
   while (asked.length > 0) {
     const answers = asked.splice(0, CONCURRENT_LOOKUPS).map(async (node) => {
       const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
@@ -60,9 +63,14 @@ export async function resolveImageAtNodes(from: {
       isUnlisted = answer.refused.reason === "image-host";
       throw new Error(why);
     });
-    const digest = await Promise.any(answers).catch(() => undefined); // other nodes are tried, and `why` has the refusal
+    const digest = await Promise.any(answers).catch(
+      ({ errors }: AggregateError) => void failures.push(...errors),
+    );
     if (digest !== undefined) return withDigest(digest);
   }
+  const answered = failures.filter((error) => !isConnectionFailure(error));
+  if (answered.length > 0 && answered.every((error) => mismatchedProtocolOf(error) !== undefined))
+    throw answered[0];
   throw new DekuperError("IMAGE_NOT_FOUND", msg`${subject("image")}${image}: ${why}.`, {
     details: { field: "image", image, ...(untrusted && { untrusted }) },
     hint:

@@ -4,7 +4,13 @@
  * stalls or keeps billing. It checks once more a block later, in case the chain has dropped the transaction.
  */
 
-import { type EndReason, handOverSeconds, MIN_SECONDS, type TaskSpec } from "@dekuper/protocol";
+import {
+  type EndReason,
+  handOverSeconds,
+  MIN_SECONDS,
+  mismatchedProtocolOf,
+  type TaskSpec,
+} from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { untilNextBlock } from "../../chain/confirmation.ts";
@@ -98,10 +104,12 @@ async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: GraceS
       // A command in its grace period counts as making progress, because the pod's agent ends it if it stops saving.
       const isSaving = workers.includes("running") && Date.now() < graceEnd;
       if (state !== seen.state || isSaving) seen = { state, at: Date.now() };
-    } catch {
+    } catch (error) {
       // A node that does not answer counts as stalled, and is then stopped on the chain.
       signal?.throwIfAborted();
       if (await isBillingStopped(market, lease)) return "unpaid";
+      // A node of another protocol number cannot be asked. It saves the output when it sees the stop on the chain.
+      if (mismatchedProtocolOf(error) !== undefined) return "stalled";
     }
     return Date.now() >= seen.at + STALL_TIMEOUT_MS && "stalled";
   };

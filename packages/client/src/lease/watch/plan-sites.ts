@@ -26,6 +26,8 @@ export interface ObservedSite {
   /** True if the lease has been observed while it was still active. */
   readonly wasLive: boolean;
   readonly isStopping: boolean;
+  /** True if the node has another protocol number. */
+  readonly isOtherProtocol?: boolean | undefined;
   readonly end: LeaseEnd | undefined;
 }
 
@@ -90,6 +92,8 @@ export function planSites(
   }
   // Another site may have ended the run, without this client knowing yet.
   if (!sites.every(({ wasAsked }) => wasAsked)) return { kind: "wait" };
+  // A new provider could not link with a site of another protocol number.
+  if (sites.some(({ end, isOtherProtocol }) => end === undefined && isOtherProtocol)) return { kind: "wait" };
   return changes.find((change) => change !== undefined && may(change) === "now") ?? { kind: "wait" };
 }
 

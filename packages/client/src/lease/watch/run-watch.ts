@@ -3,7 +3,7 @@
  * share: the local copies, the balance warning, and resending the task's key and node list after a provider changes.
  */
 
-import type { KnownEndReason, RunStatus } from "@dekuper/protocol";
+import { type KnownEndReason, mismatchedProtocolOf, type RunStatus } from "@dekuper/protocol";
 import { Alarm } from "../../base/clock.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { END_RULES } from "../../model/ends.ts";
@@ -61,6 +61,7 @@ export class RunWatch implements RunWatchContext {
         wasAsked: isCurrent && wasPolled(health),
         wasLive: health.wasLive,
         isStopping,
+        isOtherProtocol: isCurrent && mismatchedProtocolOf(health.problem) !== undefined,
         end: isCurrent ? end : undefined,
       };
     });
@@ -108,15 +109,14 @@ export class RunWatch implements RunWatchContext {
       if (end && END_RULES[end.kind].next === "move") await this.copyLast(site);
     await this.copies.stop();
     const whole = mergeSiteStatuses(this.#statuses, true);
-    // A node reports why it was stopped only if it was told and its release is recent enough, so fall back to the local
-    // reason.
+    // A node reports why it was stopped only if it was told, so fall back to the local reason.
     const isStopped = (whole?.result?.statement.outcome ?? "Stopped") === "Stopped";
     const why = isStopped ? this.#watches.find((watch) => watch.why !== undefined)?.why : undefined;
     const status = whole && why ? { ended: why, ...whole } : whole;
     const unread = ends.find((end) => end?.problem !== undefined)?.problem;
     const words =
       unread !== undefined && status?.result === undefined
-        ? `The lease is over, but its status cannot be read. ${unread.message}`
+        ? `The lease is over, but its status cannot be read. ${unread.message}${unread.code === "VERSION_UNSUPPORTED" ? ` ${unread.hint}` : ""}`
         : describeEnd(status);
     const isLost = ends.some((end) => end?.needsProvider && END_RULES[end.kind].next === "replace");
     return { kind: "over", status, words, isLost };

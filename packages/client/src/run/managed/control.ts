@@ -1,6 +1,7 @@
 /** The rules that a managed run's controller and its user's machines share: see docs/internals/supervisor.md. */
-import { QUOTE_SECONDS } from "@dekuper/protocol";
+import { PROTOCOL, QUOTE_SECONDS } from "@dekuper/protocol";
 import { originNameOf } from "../../account/allowance.ts";
+import type { StoredError } from "../../model/stored-error.ts";
 import type { Host } from "../host.ts";
 import { type RunRecord, stopRequestOf } from "../record.ts";
 
@@ -19,6 +20,28 @@ export const launchLockOf = (allowance: string): string => `controller ${allowan
 /** Tells whether a remote controller supervises the run, in which case this record is only a copy. */
 export const hasRemoteController = ({ controller, isClosed }: RunRecord): boolean =>
   controller !== undefined && !controller.isHere && controller.goneAt === undefined && !isClosed;
+
+/** Tells whether a step has failed because the providers that it needs have a higher protocol number. */
+export const needsNewerProtocol = ({ details }: Pick<StoredError, "details">): boolean =>
+  Number(details.protocol) > PROTOCOL;
+
+/**
+ * Returns why a controller must leave its runs to the user's machine, if it must. It keeps its image, so it can neither
+ * follow a run at a node of another protocol number nor order from upgraded nodes. It waits for nodes with a lower
+ * number to upgrade, because the machine that launched it could do no more.
+ */
+export function handOverReasonOf(record: RunRecord): string | undefined {
+  if (record.end !== undefined || stopRequestOf(record)) return undefined;
+  const unfollowed = record.conditions?.find(
+    ({ type, code }) => type === "provider-status" && code === "VERSION_UNSUPPORTED",
+  );
+  // A requested move that finds no provider is refused, and the run stays where it is.
+  const [, search] =
+    Object.entries(record.retries).find(
+      ([key, { error }]) => /^(hire|replace )/.test(key) && needsNewerProtocol(error),
+    ) ?? [];
+  return (unfollowed ?? search?.error)?.message;
+}
 
 /** Wraps a host so that a remote controller appears to hold its runs' supervisor locks, as a local process would. */
 export function withControllerLocks(host: Host): Host {

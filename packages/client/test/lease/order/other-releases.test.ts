@@ -6,8 +6,8 @@ import {
   canonicalJson,
   channelName,
   envelopeOf,
-  FEATURES,
   FramedStream,
+  PROTOCOL,
   parseJson,
   registryPublicKey,
 } from "@dekuper/protocol";
@@ -17,16 +17,17 @@ import { noise } from "@libp2p/noise";
 import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
-import { prepareNode } from "../../../src/lease/order/prepare.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
+import { readQueues } from "../../../src/transport/board.ts";
+import { openOwnerConsole } from "../../../src/transport/owner-console.ts";
 import { aNetwork, aSpec } from "../../builders.ts";
 
 const network = aNetwork();
 const lease = { taskId: `0x${"12".repeat(32)}`, index: 0 } as const;
 const running = { phase: "running", attempt: 1, workers: ["running"] };
 
-/** Starts a node that serves one version of some channels with fixed answers, and a client of it. */
-async function aNodeOf(t: TestContext, version: number, answers: Partial<Record<ChannelKind, unknown>>) {
+/** Starts a node that serves some channels of one protocol number with fixed answers, and a client of it. */
+async function aNodeOf(t: TestContext, protocol: number, answers: Partial<Record<ChannelKind, unknown>>) {
   const operator = newSpendingKey();
   const libp2p = await createLibp2p({
     privateKey: privateKeyFromRaw(operator.reveal()),
@@ -38,7 +39,7 @@ async function aNodeOf(t: TestContext, version: number, answers: Partial<Record<
   });
   const heard: Partial<Record<string, Record<string, unknown>>> = {};
   for (const [kind, answer] of Object.entries(answers))
-    await libp2p.handle(channelName(kind as ChannelKind, network.deployment, version), async (raw) => {
+    await libp2p.handle(channelName(kind as ChannelKind, network.deployment, protocol), async (raw) => {
       const stream = new FramedStream(raw, { idleMs: 60_000 });
       const frame = await stream.readFrame(2 ** 16).catch(() => undefined);
       if (frame === undefined) return;
@@ -57,70 +58,38 @@ async function aNodeOf(t: TestContext, version: number, answers: Partial<Record<
   return { node, links, heard };
 }
 
-describe("a node of release 0.1.0", () => {
-  it("gets the released fields alone, and no task that needs more", async (t) => {
-    const { node, links, heard } = await aNodeOf(t, 1, { hello: {}, stop: running, offer: {} });
-    await links.ask(node, "stop", { ...lease, why: { reason: "idle" } });
-    deepEqual(Object.keys(heard.hello ?? {}), ["consumer", "signature"]);
-    deepEqual(heard.stop, lease);
-    const envelope = envelopeOf({ ...aSpec(), needs: ["restore"] });
-    await rejects(links.ask(node, "offer", { envelope }), { code: "VERSION_UNSUPPORTED" });
-    equal(heard.offer, undefined);
+describe("a node of another protocol number", () => {
+  for (const [protocol, upgrade, message] of [
+    [PROTOCOL - 1, "provider", /^The provider must upgrade: its node speaks protocol \d/],
+    [PROTOCOL + 1, "this", /^Upgrade Dekuper here: the provider's node speaks protocol \d/],
+  ] as const)
+    it(`gets no request and is not silent, and with ${protocol} the side to upgrade is "${upgrade}"`, async (t) => {
+      const { node, links, heard } = await aNodeOf(t, protocol, { hello: {}, offer: {}, status: running });
+      const error = { code: "VERSION_UNSUPPORTED", message, details: { upgrade, protocol } };
+      await rejects(links.ask(node, "offer", { envelope: envelopeOf(aSpec()) }), error);
+      await rejects(links.ask(node, "status", lease), error);
+      await rejects(links.get(node, lease.taskId), error);
+      await rejects(links.logs(node, { ...lease, rank: 0, offset: 0, follow: true }).next(), error);
+      const sign = async () => `0x${"11".repeat(65)}` as const;
+      const owner = await openOwnerConsole({ links, deployment: network.deployment, nodes: [node], sign });
+      await rejects(owner.status(node), error);
+      equal((await readQueues(links, [node])).get(node), "other-protocol");
+      deepEqual([heard, links.isSilent(node)], [{}, false]);
+    });
+});
+
+describe("a node of the same protocol number", () => {
+  it("may add fields to its answers", async (t) => {
+    const { node, links } = await aNodeOf(t, PROTOCOL, { hello: {}, status: { ...running, watts: 300 } });
+    deepEqual(await links.ask(node, "status", lease), running);
   });
 
   it("must upgrade if it lacks a channel", async (t) => {
-    const { node, links } = await aNodeOf(t, 1, { hello: {} });
+    const { node, links } = await aNodeOf(t, PROTOCOL, { hello: {} });
     await rejects(links.ask(node, "status", lease), {
       code: "VERSION_UNSUPPORTED",
-      message: /^The provider must upgrade/,
+      message: "The provider must upgrade: its node cannot answer status requests.",
     });
     equal(links.isSilent(node), false);
-  });
-});
-
-describe("a node of a newer release", () => {
-  const hello = { features: [...FEATURES, "teleport"] };
-
-  it("hears what the client can do, and may add fields to its answers", async (t) => {
-    const { node, links, heard } = await aNodeOf(t, 2, { hello, status: { ...running, watts: 300 } });
-    deepEqual(await links.ask(node, "status", lease), running);
-    deepEqual(heard.hello?.features, FEATURES);
-  });
-
-  it("is not silent if its answer cannot be read: the client must upgrade", async (t) => {
-    const { node, links } = await aNodeOf(t, 2, { hello, status: { ...running, attempt: "first" } });
-    await rejects(links.ask(node, "status", lease), {
-      code: "VERSION_UNSUPPORTED",
-      message: /upgrade Dekuper here/,
-    });
-    equal(links.isSilent(node), false);
-  });
-
-  it("is not silent if it serves only later versions of the channels", async (t) => {
-    const { node, links } = await aNodeOf(t, 3, { hello, status: running });
-    await rejects(links.ask(node, "status", lease), {
-      code: "VERSION_UNSUPPORTED",
-      message: /upgrade Dekuper here/,
-    });
-    equal(links.isSilent(node), false);
-  });
-});
-
-it("a node that offered to mask secrets is given up before the order if its pod agent cannot", async (t) => {
-  const prepare = { isReady: true, doing: "ready", ratePerHour: "1", features: ["end-reason"] };
-  const { node, links } = await aNodeOf(t, 2, { hello: {}, prepare });
-  const offer = {
-    node,
-    provider: "p",
-    workers: 1,
-    ratePerHour: 1n,
-    hasImage: true,
-    paid: 0n,
-    features: FEATURES,
-  };
-  const order = { specDigest: lease.taskId, label: lease.taskId, duration: 1, prepaid: 1 };
-  const task = { order, spec: aSpec(), sealedSpec: undefined as never, secrets: ["HF_TOKEN"] };
-  await rejects(prepareNode({ links, offer, lease, task }), {
-    message: /its pod agent does not support masking secrets/,
   });
 });

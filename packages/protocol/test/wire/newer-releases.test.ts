@@ -1,27 +1,19 @@
-/** What this release reads of newer ones, and what it sends to release 0.1.0. `test/releases` runs the real 0.1.0. */
+/** What this release reads of newer ones that have the same protocol number. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { bytesToHex } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import {
   canonicalJson,
-  catalogue,
-  channelName,
-  channels,
   compressedPublicKey,
-  DekuperError,
   decodeAnswer,
   decodeHeartbeat,
   decodeNodeOffer,
   decodeRequest,
   decodeSpec,
   digestOf,
-  encodeAnswer,
-  encodeFailure,
-  encodeHeartbeat,
-  encodeRequest,
-  envelopeOf,
   HeartbeatBook,
+  PROTOCOL,
   resultDigest,
   resultSigner,
   resultTypedData,
@@ -29,9 +21,7 @@ import {
   sessionFrame,
   specDigest,
   WorkerSession,
-  whoMustUpgrade,
 } from "../../src/index.ts";
-import { legacyChannelShapes, legacyErrorCodes } from "../../src/released/shapes.ts";
 import { deployment, spec } from "../builders.ts";
 
 const account = privateKeyToAccount(`0x${"42".repeat(32)}`);
@@ -40,10 +30,9 @@ const lease = { taskId: digest, index: 0 };
 const bundle = { digest, size: 1, takenAt: 2 };
 const running = { phase: "running" as const, attempt: 1, workers: ["running" as const] };
 const heartbeat = {
-  ...{ version: 1 as const, node: account.address, instanceId: "ab".repeat(16) },
+  ...{ version: 1 as const, protocol: PROTOCOL, node: account.address, instanceId: "ab".repeat(16) },
   ...{ seq: 5, issuedAt: 1_000, freeGpus: 8, leases: 0 },
 };
-const json = (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes));
 const status = (answer: object) => decodeAnswer("status", canonicalJson({ answer, trace: "a" }));
 
 describe("a message of a newer release", () => {
@@ -140,69 +129,4 @@ describe("a message of a newer release", () => {
     for await (const piece of session.pieces()) pieces.push(piece);
     assert.deepEqual(pieces, [{ stream: "stdout", bytes: text("out") }, { exitCode: 0 }]);
   });
-});
-
-describe("a peer of release 0.1.0", () => {
-  const released = { protocol: channelName("status", deployment) };
-  const current = { protocol: channelName("status", deployment, 2) };
-
-  it("gets no field that came later", () => {
-    const answer = { ...running, checkpoint: bundle, previousCheckpoint: bundle, ended: { reason: "idle" } };
-    assert.deepEqual(json(encodeAnswer("status", answer, current)), { answer });
-    assert.deepEqual(json(encodeAnswer("status", answer, released)), {
-      answer: { ...running, checkpoint: bundle },
-    });
-    assert.deepEqual(json(encodeRequest("stop", { ...lease, why: { reason: "idle" } }, released)), lease);
-    assert.deepEqual(json(encodeHeartbeat({ ...heartbeat, more: 1 } as never)), heartbeat);
-  });
-
-  it("gets every field of a task that it knows", () => {
-    const remoteInputs = [{ from: `hf://a/b@${"0".repeat(40)}`, to: "b", privateBytes: 1 }];
-    const login = { username: "a", password: "b" };
-    const envelope = envelopeOf({
-      ...spec,
-      minWorkers: 1,
-      providers: 2,
-      minProviders: 1,
-      network: ["pypi"],
-      remoteInputs,
-      login,
-    });
-    assert.deepEqual(json(encodeRequest("offer", { envelope }, released)), { envelope });
-  });
-
-  it("is not asked for a task that needs a feature", () => {
-    assert.throws(
-      () => encodeRequest("offer", { envelope: envelopeOf({ ...spec, needs: ["restore"] }) }, released),
-      {
-        code: "VERSION_UNSUPPORTED",
-        message: "The provider must upgrade: its node does not support restoring saved files.",
-      },
-    );
-  });
-
-  it("gets only error codes that it knows, so that it takes none for silence", () => {
-    for (const code of Object.keys(catalogue) as (keyof typeof catalogue)[]) {
-      const { failure } = json(encodeFailure(new DekuperError(code, "Why."), released));
-      assert.deepEqual(failure, {
-        code: legacyErrorCodes.has(code) ? code : "WRONG_STATE",
-        message: "Why.",
-      });
-    }
-    assert.equal(legacyErrorCodes.size, 51);
-  });
-
-  it("finds all of its channels", () => {
-    assert.deepEqual(
-      Object.keys(legacyChannelShapes).filter((kind) => !(kind in channels)),
-      [],
-    );
-  });
-});
-
-it("the side without a common channel that must upgrade follows from the node's protocols", () => {
-  const who = (...protocols: string[]) => whoMustUpgrade("status", deployment, protocols);
-  assert.equal(who(channelName("status", deployment, 3)), "caller");
-  assert.equal(who(channelName("offer", deployment)), "node");
-  assert.equal(who(channelName("status", { ...deployment, chainId: 1 })), undefined);
 });
