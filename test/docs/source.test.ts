@@ -76,7 +76,7 @@ it("Go packages import each other as docs/internals/architecture.md says", () =>
     sessions: /^sessions/,
     userland: /^userland/,
     intercept: /^intercept/,
-    net: /^(net|intercept)/,
+    net: /^(net|intercept|protocol)/,
   };
   const wrong = [...files]
     .filter((path) => path.endsWith(".go"))
