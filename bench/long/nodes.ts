@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMarket } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import { heartbeatIntervalMs, heartbeatTopics, type Network } from "@dekuper/protocol";
+import { heartbeatIntervalMs, heartbeatTopic, type Network } from "@dekuper/protocol";
 import { type Address, toHex } from "viem";
 import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../../devnet/market/src/chain.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
@@ -53,7 +53,7 @@ export async function listenTo({ live, neighbours }: typeof SIZE) {
   const { network } = market.record;
   const daemon = new DaemonMeter(market.state);
   const { node, multiaddrs } = await daemon.status();
-  await using signers = new Signers(await register(network, live), heartbeatTopics(network.deployment));
+  await using signers = new Signers(await register(network, live), heartbeatTopic(network.deployment));
   await signers.connect(multiaddrs.find((address) => !address.includes("/ws")) ?? "", neighbours);
   say(`waiting until the daemon has heard ${live} nodes`);
   signers.start();

@@ -10,6 +10,7 @@ import {
   HEARTBEAT_INTERVAL_MS,
   type NodeOffer,
   type Order,
+  PROTOCOL,
   type RunStatus,
   ranksOfSite,
   rateOf,
@@ -27,6 +28,7 @@ import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peers/peer.
 import { createPeerNode } from "../../oracle/src/peers/peer-node.ts";
 import { readablePinPrefix } from "../../oracle/src/storage/chunks/pins.ts";
 import { createLogStore } from "../../oracle/src/storage/logs/log-store.ts";
+import { renumber } from "../../oracle/test/peers/renumber.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import type { Market } from "../../packages/client/src/chain/market.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
@@ -344,9 +346,11 @@ export async function startSimulatedNode(
   const addresses = peer.multiaddrs.map((multiaddr) => multiaddr.replace(/\/p2p\/.*$/, ""));
   await operator.announce({ ...standardOffer, ...offer, addresses });
   let seq = 0;
+  let protocol = PROTOCOL;
   const beat = setInterval(() => {
     const heartbeat = {
       version: 1,
+      protocol,
       node: account.address,
       instanceId: "0123456789abcdef0123456789abcdef",
       seq: seq++,
@@ -369,6 +373,11 @@ export async function startSimulatedNode(
     /** Changes what it says of the newest run. */
     report: (change: Partial<RunStatus>) => {
       for (const lease of [...leases.values()].slice(-1)) lease.status = { ...lease.status, ...change };
+    },
+    /** Goes on with another protocol number, and keeps its runs. */
+    speak: async (next: number) => {
+      await renumber(peer, deployment, next, protocol);
+      protocol = next;
     },
     /** The status of the newest run. */
     lastStatus: () => [...leases.values()].at(-1)?.status,

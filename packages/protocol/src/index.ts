@@ -168,6 +168,7 @@ export { domainOf } from "./chain/typed-data.ts";
 export { FINDING_RULES, findingRuleOf } from "./findings/kinds.ts";
 export type { FindingRule } from "./findings/rule.ts";
 export { aboutPath, invalidFieldError, type TaskWarning, taskWarning } from "./findings/task-problems.ts";
+export { voucherOf } from "./older-formats/vouchers.ts";
 export {
   type DeliveryProof,
   deliveryProofOf,
@@ -185,7 +186,6 @@ export {
   symlinkContent,
 } from "./receipt/manifest.ts";
 export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt/schema.ts";
-export { voucherOf } from "./released/vouchers.ts";
 export { incidentsSchema, type WorkerIncident } from "./sealed/incidents.ts";
 export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
 export { parseLongJson } from "./sealed/long-json.ts";
@@ -434,7 +434,7 @@ export {
   encodeRequest,
   MAX_LOG_FRAME_BYTES,
 } from "./wire/channel-calls.ts";
-export { channelName, channelNames, whoMustUpgrade } from "./wire/channel-names.ts";
+export { channelName, peerExchangeName } from "./wire/channel-names.ts";
 export type { AnswerOf, ChannelKind, RequestOf } from "./wire/channels.ts";
 export {
   channels,
@@ -451,11 +451,8 @@ export {
   FEATURES,
   type Feature,
   featureWords,
-  isNewerRelease,
   lacksFeatures,
   missingFeatures,
-  newerThanThis,
-  nodeTooOld,
 } from "./wire/features.ts";
 export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
 export { keepGossiping } from "./wire/gossip-streams.ts";
@@ -470,13 +467,10 @@ export type { Heartbeat } from "./wire/heartbeat.ts";
 export {
   decodeHeartbeat,
   encodeHeartbeat,
-  encodePacedHeartbeat,
   HEARTBEAT_INTERVAL_MS,
-  type HeartbeatTopics,
   heartbeatIntervalMs,
   heartbeatProblem,
   heartbeatTopic,
-  heartbeatTopics,
   MAX_HEARTBEAT_BYTES,
   MAX_HEARTBEAT_SKEW_MS,
   PRESENCE_TIMEOUT_MS,
@@ -486,7 +480,6 @@ export {
   HeartbeatBook,
   type HeartbeatVerdict,
   MIN_HEARTBEAT_GAP_MS,
-  presentIn,
 } from "./wire/heartbeat-book.ts";
 export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
 export {
@@ -516,6 +509,7 @@ export { MAX_PAUSE_SECONDS, MAX_PULLED_CHUNKS, MAX_SAVING_PARTS } from "./wire/l
 export { FREE_RELAY_BYTES, rtcConfigurationOf } from "./wire/nat.ts";
 export type { NodeHealth } from "./wire/node-health.ts";
 export { addressOfPublicKey, compressedPublicKey, registryPublicKey } from "./wire/node-key.ts";
+export { openChannel } from "./wire/open-channel.ts";
 export {
   type DailyEarning,
   MAX_SESSION_NODES,
@@ -533,7 +527,7 @@ export {
   ownerCommandTypedData,
   ownerSessionTypedData,
 } from "./wire/owner-signatures.ts";
-export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./wire/part-server.ts";
+export { directHost, type PartServerWay } from "./wire/part-server.ts";
 export { PROTOCOL } from "./wire/protocol-number.ts";
 export {
   MAX_TICKETS,
@@ -587,6 +581,13 @@ export {
 } from "./wire/snapshots.ts";
 export { stopLibp2p } from "./wire/stop-libp2p.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
+export {
+  mismatchedProtocolOf,
+  newerThanThis,
+  nodeTooOld,
+  protocolMismatch,
+  whoMustUpgrade,
+} from "./wire/version-errors.ts";
 export {
   CACHES,
   cacheBytesOf,

@@ -60,6 +60,8 @@ export interface DeclinedOffer {
   readonly isInterruptible?: true | undefined;
   /** Set if the node or this client is too old. The message in `words` says which. */
   readonly mustUpgrade?: true | undefined;
+  /** The node's protocol number, if it is not this release's. */
+  readonly protocol?: number | undefined;
   /** Set if the price is above the task's `rate` or `budget`. */
   readonly exceedsLimit?: true | undefined;
   /** Set if the trust policy rules the node out. */

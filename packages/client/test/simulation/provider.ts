@@ -2,6 +2,7 @@ import {
   type AnswerOf,
   DekuperError,
   type NodeOffer,
+  PROTOCOL,
   QUOTE_SECONDS,
   type RequestOf,
   type RunStatus,
@@ -34,6 +35,7 @@ export class Provider implements Site {
   /** `away`: it does not answer, but its pods work. `lost`: they are gone too. */
   state: "up" | "away" | "lost" = "up";
   silentAt = 0;
+  protocol = PROTOCOL;
   drainAt: number | undefined;
   isStalled = false;
   /** True if only other nodes reach it. */

@@ -17,6 +17,7 @@ import {
   leaseSeconds,
   lowestRateOf,
   misfitOf,
+  mismatchedProtocolOf,
   plainText,
   type Refusal,
   refusalMessage,
@@ -352,8 +353,14 @@ async function askForOffers(
       if (countOffers() >= shape.fewest && !until.aborted) grace.begin();
       return alive;
     } catch (error) {
+      const protocol = mismatchedProtocolOf(error);
       if (isDekuperError(error, "VERSION_UNSUPPORTED"))
-        answers.set(candidate, { words: error.message, isForNow: false, mustUpgrade: true });
+        answers.set(candidate, {
+          words: error.message,
+          isForNow: false,
+          mustUpgrade: true,
+          ...(protocol !== undefined && { protocol }),
+        });
       else if (error instanceof DekuperError)
         answers.set(candidate, {
           words: isConnectionFailure(error) && !error.details.proxy ? "cannot be reached" : error.message,

@@ -28,7 +28,7 @@ import { leaseAt } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { defaultMarginOf, totalRateOf } from "./limits.ts";
-import { firstToBeFree } from "./no-provider.ts";
+import { firstToBeFree, newestOtherProtocol } from "./no-provider.ts";
 import type { StartOptions } from "./start-options.ts";
 import { isBillingStopped } from "./stop.ts";
 
@@ -196,12 +196,14 @@ export function noSuccessorError(
       ({ provider, words, parts }, index) => msg`${index === 0 ? " " : "; "}${provider}: ${parts ?? words}`,
     );
   const { freeAt, isForNow = false } = firstToBeFree(declined) ?? {};
+  const { protocol } = (!isForNow && newestOtherProtocol(declined)) || {};
   return new DekuperError("NO_NODE_FITS", msg`No other provider can take over the run.${why}`, {
     details: {
       taskId,
       isForNow: isForNow || declined.some(({ distrust }) => distrust === "unverified"),
       ...(untrusted && { untrusted }),
       ...(freeAt && { freeAt }),
+      ...(protocol && { protocol }),
       ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }),
     },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)

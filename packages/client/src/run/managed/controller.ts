@@ -13,7 +13,7 @@ import { recordText } from "../record-format.ts";
 import { Supervisor } from "../supervisor.ts";
 import type { ControllerBrief } from "./brief.ts";
 import { adoptOrders, requireControllerLease } from "./catch-up.ts";
-import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
+import { handOverReasonOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
 import {
   decodeReport,
@@ -51,8 +51,9 @@ export interface ControllerPod {
 }
 
 /**
- * Supervises the runs in the brief until all are closed, then refunds the unspent money. `account` must have the
- * allowance's key. Throws the signal's reason if it aborts.
+ * Supervises the runs in the brief until all are closed, then refunds the unspent money. It returns earlier, without a
+ * refund, if the user's machine must take over: see `handOverReasonOf`. `account` must have the allowance's key. Throws the
+ * signal's reason if it aborts.
  */
 export async function superviseManagedRuns(
   account: Account,
@@ -110,13 +111,17 @@ export async function superviseManagedRuns(
   try {
     await report();
     await pod.serve(answer, until);
-    const keeping = poll(() => report().then(() => false), {
-      everyMs: SAVE_INTERVAL_MS,
-      signal: until,
-      clock,
-    });
+    const findHandOverReason = async (): Promise<string | undefined> => {
+      await report();
+      return (await load()).map(handOverReasonOf).find(Boolean);
+    };
+    const keeping = poll(findHandOverReason, { everyMs: SAVE_INTERVAL_MS, signal: until, clock });
     following = (await load()).map(follow);
-    await Promise.race([keeping, Promise.all(following)]);
+    const reason = await Promise.race([keeping, Promise.all(following)]);
+    if (typeof reason === "string") {
+      const words = `The controller exits, so that your machine takes over with its next command. ${reason}`;
+      return pod.onEvent(brief.allowance, { kind: "message", words, isWarning: true });
+    }
     await report();
     const holder = account.access();
     const isSettled = async () => {

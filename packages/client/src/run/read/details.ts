@@ -78,6 +78,7 @@ export async function readDetails(
       ...(await rotationWarningsOf(account, run)).map((message) => ({ kind: "rotate-secrets", message })),
       ...diskWarnings(run),
       ...cutSaveWarnings(sites),
+      ...protocolWarnings(run, answers),
     ],
     canResume: endKind !== "succeeded" && (await canResume(account, run, status)),
   };
@@ -103,6 +104,18 @@ async function canResume(
   if (record?.run === undefined || isRunning || allowance !== undefined) return false;
   const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);
   return atProvider !== undefined || hasSavedWork(account, record);
+}
+
+/** Says how to reach a run at a node of another protocol number, unless a condition does or the result is here. */
+function protocolWarnings(
+  { conditions, record }: RunOverview,
+  answers: readonly PromiseSettledResult<unknown>[],
+): RunDetails["warnings"] {
+  const errors: unknown[] = answers.map((answer) => answer.status === "rejected" && answer.reason);
+  const error = errors.find((one) => isDekuperError(one, "VERSION_UNSUPPORTED"));
+  if (error === undefined || record?.isDelivered || conditions.some(({ code }) => code === error.code))
+    return [];
+  return [{ kind: "other-protocol", message: `${error.message} ${error.hint}` }];
 }
 
 function cutSaveWarnings(sites: RunDetails["sites"]): RunDetails["warnings"] {

@@ -1,4 +1,4 @@
-import { isDekuperError, parseTaskFile } from "@dekuper/protocol";
+import { isDekuperError, PROTOCOL, parseTaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
@@ -52,6 +52,8 @@ class ManagedHistory {
   /** The blocks that bind each controller, by its order: those from before its submission, and those that it has confirmed. */
   readonly #blocks = new Map<Hex, readonly Address[]>();
   #pid = 0;
+  /** The number of the user's commands. Controllers keep theirs. */
+  #protocol = PROTOCOL;
   #isOver = false;
 
   constructor(world: World, script: Script | undefined) {
@@ -188,6 +190,11 @@ class ManagedHistory {
       setMarket: (state) => {
         world.note(`all providers of GPUs are ${state}`);
         for (const provider of providers) provider.isBusy = state === "busy";
+      },
+      upgrade: (who) => {
+        world.note(`the protocol number of ${who} rises`);
+        if (who === "the user") this.#protocol++;
+        else for (const provider of who === "the GPU providers" ? providers : [trusted]) provider.protocol++;
       },
       setControllerProvider: (state) => {
         world.note(`${trusted.name} is ${state}`);
@@ -486,6 +493,7 @@ class ManagedHistory {
   /** Runs a command on one of the user's machines. As the real one does, it gives what it takes over a supervisor. */
   #at(place: "home" | "away", words: string, work: Work): Program {
     const program = this.#spawn(`${words} at ${place}`);
+    program.protocol = this.#protocol;
     const machine = this.#machines[place];
     const signerOf = (key: SpendingKey) =>
       this.#signerOf(program, key, this.#trust.clientOf(program, machine));

@@ -1,4 +1,4 @@
-import { isDekuperError, type Outcome } from "@dekuper/protocol";
+import { isDekuperError, mismatchedProtocolOf, type Outcome } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { StoredError } from "../../../src/model/stored-error.ts";
 import { isManagedName, ORDER_IN_FLIGHT_SECONDS } from "../../../src/run/managed/control.ts";
@@ -68,6 +68,7 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
   onError(error: unknown): void {
     const { code = "", message, stack } = error as StoredError & Error;
     if (code === "INSUFFICIENT_GAS") return; // one of the faults
+    if (mismatchedProtocolOf(error) !== undefined) return; // only in the scripts that upgrade
     if (!EXPECTED.test(code) || (error instanceof Error && !isDekuperError(error)))
       this.#world.fail("no error is a surprise", `${code} ${stack ?? message}`);
   }

@@ -25,6 +25,8 @@ export interface Stage {
   nextPayment(): Promise<void>;
   setMarket(state: "busy" | "free"): void;
   setControllerProvider(state: "up" | "away"): void;
+  /** Raises a protocol number by one. */
+  upgrade(who: "the user" | "the GPU providers" | "the controller's provider"): void;
 }
 
 export interface Script {
@@ -167,6 +169,66 @@ async function losePodAfterBlock(stage: Stage): Promise<void> {
 }
 losePodAfterBlock.task = {};
 
+/** Upgrades the market under a controller, which must exit. The user then upgrades too, and takes over. */
+async function takeOverAfterUpgrade(stage: Stage, controller: RunningController): Promise<void> {
+  stage.upgrade("the GPU providers");
+  stage.setMarket("free");
+  for (const provider of stage.providers) provider.drainAt = undefined;
+  const pods = stage.pods().length;
+  await stage.wait(90);
+  ok(controller.pod.isOver, "The controller still runs.");
+  equal(stage.pods().length, pods);
+  stage.upgrade("the controller's provider");
+  stage.upgrade("the user");
+  await stage.list();
+}
+
+async function handOverRunningRun(stage: Stage): Promise<void> {
+  await takeOverAfterUpgrade(stage, await stage.submit());
+  await stage.wait(60);
+  deepEqual(
+    stage.pods().map(({ isWorking }) => isWorking),
+    [true],
+  );
+}
+handOverRunningRun.task = {};
+
+async function handOverDrainedRun(stage: Stage): Promise<void> {
+  const controller = await stage.submit();
+  await stage.wait(30);
+  for (const provider of stage.providers) provider.drainAt = 0;
+  await stage.wait(120);
+  await takeOverAfterUpgrade(stage, controller);
+  await stage.wait(180);
+  requireContinued(stage, stage.providers[0]);
+}
+handOverDrainedRun.task = {};
+
+async function handOverLaunch(stage: Stage): Promise<void> {
+  stage.setMarket("busy");
+  await takeOverAfterUpgrade(stage, await stage.submit());
+  await stage.wait(180);
+  ok(stage.pods()[0]?.isWorking, "The run has not started.");
+}
+handOverLaunch.task = {};
+
+/** The user reaches neither the controller nor the run. */
+async function stopAfterUpgrade(stage: Stage): Promise<void> {
+  const controller = await stage.submit();
+  stage.upgrade("the user");
+  await stage.list();
+  ok(controller.pod.isWorking && stage.pods()[0]?.isWorking, "A list has ended a lease.");
+  await stage.stop();
+  await stage.wait(60);
+  ok(
+    [controller.pod, ...stage.pods()].every(({ isOver }) => isOver),
+    "A lease still runs.",
+  );
+  stage.upgrade("the GPU providers");
+  stage.upgrade("the controller's provider");
+}
+stopAfterUpgrade.task = {};
+
 /** Each of these needs one of the `MISSING_GUARDS`. It has three seeds, which differ in their timing. */
 const RACES = [losePodAfterStop, losePodDuringExtension, outliveTakeover].flatMap((script) => [
   script,
@@ -184,4 +246,8 @@ export const SCRIPTS: readonly Script[] = [
   outlivePreemption,
   losePodAfterBlock,
   returnAfterDrain,
+  handOverRunningRun,
+  handOverDrainedRun,
+  handOverLaunch,
+  stopAfterUpgrade,
 ];
