@@ -76,7 +76,7 @@ const statusSchema = z.object({
       withheld: z.record(z.string(), nonNegativeIntSchema),
     })
     .optional(),
-  /** The results that no consumer has downloaded, and when the last one expires. Unset before release 0.5.0. */
+  /** The results that no consumer has downloaded, and when the last one expires. */
   unfetched: z.object({ count: nonNegativeIntSchema, until: unixSeconds }).optional(),
   leases: z.array(
     leaseRefSchema.extend({

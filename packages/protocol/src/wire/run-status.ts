@@ -159,10 +159,7 @@ export const runStatusSchema = z.object({
   extendedSeconds: unixSeconds.optional(),
   /** Unix time at which the provider will end the commands, because it drains its machines. */
   drainAt: unixSeconds.optional(),
-  /**
-   * The snapshot that a restart would restore, consisting of `checkpoint` and `output`. Nodes on Dekuper 0.3.0 copy those
-   * two independently.
-   */
+  /** The snapshot that a restart would restore, consisting of `checkpoint` and `output`. */
   snapshot: snapshotMetadataSchema.optional(),
   /** The last consistent snapshot, kept as a fallback when the latest one was forced and may contain half-written files. */
   fallback: snapshotInfoSchema.optional(),
@@ -198,7 +195,7 @@ export const runStatusSchema = z.object({
   copiedBytes: nonNegativeIntSchema.optional(),
   /** True while the node's disk is too full to copy files from the pods. The files remain in the pods. */
   isDiskFull: z.boolean().optional(),
-  /** True while a worker runs the task's `setup`. Daemons up to 0.4.0 do not report it. */
+  /** True while a worker runs the task's `setup`. */
   isInSetup: z.boolean().optional(),
   /** True if this attempt's steps advance although the first worker has not used its GPUs. Unset if that is unknown. */
   isGpuUnused: z.boolean().optional(),
