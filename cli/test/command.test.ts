@@ -86,7 +86,7 @@ describe("dekuper", () => {
       const { stdout, code } = await market.run(["plan", file, "--verbose"]);
       assert.equal(code, 0);
       assert.match(stdout, /^Test GPUs {2}Berlin, DE {2}0\.05 dUSD {2}now$/m);
-      assert.match(stdout, /^cost +0\.02 dUSD at most/m);
+      assert.match(stdout, /^cost +0\.04 dUSD at most/m);
       assert.match(stdout, /^balance +15\.00 dUSD, enough for 12d 12h$/m);
       assert.match(stdout, /^next: dekuper run .*small\.yaml$/m);
     });
@@ -282,7 +282,7 @@ describe("dekuper", () => {
       await mkdir(folder);
       const orders = async () => (await json<object[]>("list")).length;
       const before = await orders();
-      const question = /Launch on Test GPUs for 0\.05 dUSD an hour, 0\.02 dUSD at most\? \[y\/N\] $/;
+      const question = /Launch on Test GPUs for 0\.05 dUSD an hour, 0\.04 dUSD at most\? \[y\/N\] $/;
       const options = { stateDir: market.stateDir, columns: 80 };
       const refused = await askHere(["run", file], { ...options, answers: [[question, "n\r"]] });
       assert.equal(refused.code, 1);

@@ -76,6 +76,6 @@ describe("dekuper run, when a provider is lost", () => {
       stateDir: market.stateDir,
       answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
     });
-    assert.match(seen, /^All 3 trials cost 0\.06 dUSD at most\.$/m);
+    assert.match(seen, /^All 3 trials cost 0\.11 dUSD at most\.$/m);
   });
 });

@@ -18,8 +18,10 @@ import { decodeRun, encodeRun } from "../../../packages/client/src/model/stored-
 import { readInputs } from "../../../packages/client/src/node/inputs.ts";
 import { readInputsCopy } from "../../../packages/client/src/node/inputs-copy.ts";
 import { readOutputCopy } from "../../../packages/client/src/node/output-copy.ts";
+import { budgetOf } from "../../../packages/client/src/run/budget.ts";
 import { compareWork } from "../../../packages/client/src/run/namesakes.ts";
 import type { RunRecord } from "../../../packages/client/src/run/record.ts";
+import { recordText } from "../../../packages/client/src/run/record-format.ts";
 import { copiesOf } from "../../../packages/client/src/run/saved-work.ts";
 import { revealRecord } from "../../../packages/client/src/run/secrets.ts";
 import {
@@ -105,6 +107,17 @@ for (const release of releases)
           .map((run) => `${run.name} ${run.taskId} ${run.order.specDigest}`)
           .sort(),
       );
+    });
+
+    since("0.3.0")("knows the budget of each managed run, also once its record is rewritten", () => {
+      const managed = records.filter(({ controller }) => controller !== undefined);
+      assert.notEqual(managed.length, 0);
+      for (const record of records) {
+        const rewritten = recordText.decode(recordText.encode(record));
+        const budget = managed.includes(record) ? 1_000_000n : undefined;
+        assert.deepEqual([budgetOf(record), budgetOf(rewritten)], [budget, budget], record.name);
+        assert.equal(Object.hasOwn(rewritten.run ?? {}, "budget"), false);
+      }
     });
 
     since("0.3.0")("decrypts the secrets of an active run", async () => {

@@ -22,7 +22,6 @@ import {
   parseLongJson,
   type SealedPart,
   sealAll,
-  sealBundle,
   type TaskKey,
 } from "@dekuper/protocol";
 import { type Clock, systemClock } from "../../base/clock.ts";
@@ -119,8 +118,8 @@ export class Uploader {
     previous?: SnapshotInfo,
   ): Promise<void> {
     await this.commit(line, signal);
-    if (this.state === undefined || this.has(snapshot)) return;
-    const checkpoint = snapshot.checkpoint ?? (await this.addEmptyBundle(sizes, snapshot.takenAt));
+    const checkpoint = snapshot.checkpoint ?? snapshot.output;
+    if (this.state === undefined || checkpoint === undefined || this.has(snapshot)) return;
     const { held, links } = this.state;
     const { kept, fresh } = await planPacks(sizes, held, links.signatures.length, this.unlisted, this.now);
     this.unlisted = this.unlisted.filter((pack) => kept.includes(pack)); // the others may now be overwritten
@@ -144,14 +143,6 @@ export class Uploader {
   private listsNewerThan(snapshot: SnapshotInfo): boolean {
     const takenAt = this.state?.held[0]?.snapshot?.takenAt ?? 0;
     return takenAt === snapshot.takenAt ? !this.lists(snapshot) : takenAt > snapshot.takenAt;
-  }
-
-  /** Adds an empty placeholder checkpoint, because Dekuper 0.3.0 clients expect a checkpoint in every manifest. */
-  private async addEmptyBundle(sizes: Map<Digest, number>, takenAt: number): Promise<BundleInfo> {
-    const empty = await sealBundle(this.key, [{}]);
-    await this.store(empty);
-    sizes.set(empty.name, empty.bytes.length);
-    return { digest: empty.name, size: empty.bytes.length, takenAt };
   }
 
   private async commit(line: BucketTransport, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,4 @@
-/** Chooses between a market's two ledgers of allowances: the registry, and the token's state, which earlier releases use. */
-import { isDekuperError } from "@dekuper/protocol";
+/** Chooses between a market's two ledgers of allowances: the registry, and the token's state in markets that began without one. */
 import type { Market } from "../chain/market.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { Ledger } from "./allowance-ledger.ts";
@@ -25,9 +24,4 @@ export async function markClosed(payer: Market, key: SpendingKey): Promise<void>
   if (registry === undefined) return new TokenLedger(payer).close(key);
   const [record] = await registry.recordsOf([key]);
   if (!record?.isClosed) await registry.close(key);
-  if (record?.hasParent) return;
-  // Only earlier releases need this mark, so a token that refuses it does not keep the allowance open.
-  await new TokenLedger(payer).close(key).catch((error: unknown) => {
-    if (!isDekuperError(error, "TRANSACTION_REVERTED")) throw error;
-  });
 }

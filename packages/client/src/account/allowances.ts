@@ -220,7 +220,7 @@ export class Allowances {
       const missing = amount > has ? amount - has : 0n;
       const gas = await this.#requireFunds(missing, before?.address, coin);
       const { key, address, ledger = "registry" } = before ?? (await this.#create(name));
-      await vouchFor(current, key, ledger);
+      if (ledger === "token") await vouchFor(current, key);
       await transferToAccount(current.market, address, missing, gas, { onSigned });
       const after = (await this.list()).find((one) => one.address === address) as Allowance;
       if (!after.isClosed) return await withGas(after);

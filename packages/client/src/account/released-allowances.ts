@@ -162,22 +162,9 @@ export class TokenLedger implements Ledger {
   }
 }
 
-/**
- * Lets providers that do not read the registry admit an allowance: see `voucherOf`. An allowance in the registry gets a
- * voucher only if the market has such a provider, and only of one base unit. That names the address 1 as its closing key,
- * which nobody has, so it is valid until `revokeVoucher`.
- */
-export async function vouchFor(
-  parent: Signer,
-  allowance: SpendingKey,
-  ledger: Ledger["kind"],
-): Promise<void> {
-  if (ledger === "token")
-    return setVoucher(parent, allowance, BigInt(closingKeyOf(allowance).account.address));
-  const nodes = await parent.market.nodes();
-  if (nodes.some(({ offer }) => offer !== undefined && !offer.readsAllowances))
-    await setVoucher(parent, allowance, 1n);
-}
+/** Lets providers admit an allowance that is stored in the token: see `voucherOf`. */
+export const vouchFor = (parent: Signer, allowance: SpendingKey): Promise<void> =>
+  setVoucher(parent, allowance, BigInt(closingKeyOf(allowance).account.address));
 
 /** Removes the approval that `vouchFor` made, if any. */
 export const revokeVoucher = (parent: Signer, allowance: SpendingKey): Promise<void> =>

@@ -20,6 +20,7 @@ import {
   type InputListPage,
   keysOfBrief,
   type PageRange,
+  requireOwnProtocol,
 } from "../run/managed/brief.ts";
 import { type ControllerPod, superviseManagedRuns } from "../run/managed/controller.ts";
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
@@ -49,6 +50,7 @@ export async function runController(options: {
     throw new DekuperError("USAGE", "This command runs only in the pod of a controller.", {
       hint: "`dekuper run --managed` launches one.",
     });
+  requireOwnProtocol(brief);
   const stateFolder = join(work, CONTROLLER_PATHS.state);
   const [key, ...formerKeys] = keysOfBrief(brief);
   await using dekuper = await connect({ network, key, formerKeys, stateFolder, env });

@@ -7,6 +7,7 @@ import type { PreparedTask } from "../task/task.ts";
 import { maskTrialValues } from "../task/trials.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { agreedBudgetOf } from "./budget.ts";
 import type { InitialConsent } from "./consent/at-admission.ts";
 import type { AdmissionDecision } from "./decision.ts";
 import { reopenLostRun } from "./earlier-run.ts";
@@ -136,6 +137,7 @@ export async function recordNewRun(
           isRerun: options.rerun || undefined,
         },
       task: storedTaskOf(task, inputs),
+      budget: agreedBudgetOf(task.budget, price?.atMost),
       ...how.consent,
       terms: {
         waits,
@@ -145,7 +147,6 @@ export async function recordNewRun(
         trustsSaved: options.trustSaved,
         ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
         atMost: warm && price && (price.atMost - price.margin).toString(),
-        budget: task.budget === undefined ? price?.atMost.toString() : undefined,
         ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),
       },
       resumes: resumes && (resumes.record?.id ?? resumes.taskId),

@@ -3,12 +3,14 @@ import type { Hex } from "viem";
 import { readCommitments, type Shortfall, shortfallOfRunning } from "../chain/balance.ts";
 import type { ExtensionCost } from "../lease/order/extend.ts";
 import { defaultMarginOf, totalRateOf } from "../lease/order/limits.ts";
+import { budgetAfter } from "../model/budget.ts";
 import { leaseKey, type NodeLeaseRef } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { budgetOf, hasDefaultBudget } from "./budget.ts";
 import { planControllerExtension } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
-import { budgetOf, type ExtendRequest, hasDefaultBudget } from "./record.ts";
+import type { ExtendRequest } from "./record.ts";
 
 /** What an extension costs, and whether the budget and the balance cover it. */
 export interface ExtensionProposal extends ExtensionCost {
@@ -27,7 +29,7 @@ export async function prepareExtendRequest(
   run: RecordedOverview,
   seconds: number,
   {
-    confirm,
+    confirm = requireWithinBudget,
     signal,
   }: {
     readonly confirm?: ((proposal: ExtensionProposal) => Promise<void>) | undefined;
@@ -43,7 +45,8 @@ export async function prepareExtendRequest(
   const isDefault = hasDefaultBudget(record);
   const margin = isDefault ? defaultMarginOf(more) : 0n;
   const needed = ((isDefault && before) || run.atMost) + more + margin;
-  const atMost = before !== undefined && before > needed ? before : needed;
+  const { excess } = budgetAfter(before, needed);
+  const atMost = before === undefined ? needed : before + excess;
   const isKnown = (record.terms && !record.controller) || record.origin.file;
   const budget = isDefault ? undefined : (before ?? (isKnown ? undefined : null));
   const payers = new Set([access, account.signers[0]].map(addressOf));
@@ -57,26 +60,29 @@ export async function prepareExtendRequest(
     { free: all.reduce((sum, { free }) => sum + free, 0n), leases },
     running,
   );
-  const isAbove = typeof budget === "bigint" && atMost > budget;
-  if (confirm === undefined && isAbove)
-    throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
-      details: { more, atMost, budget },
-    });
+  const isAboveBudget = !isDefault && excess > 0n;
   const provision = record.controller && (await planControllerExtension(account, run, seconds));
-  await confirm?.({
-    more: more + (provision?.more ?? 0n),
-    margin,
-    atMost,
-    budget,
-    isAboveBudget: isAbove,
-    shortfall,
-  });
-  await provision?.provide(isAbove ? atMost - budget : budget === null ? more : 0n, signal);
-  const request = {
+  await confirm({ more: more + (provision?.more ?? 0n), margin, atMost, budget, isAboveBudget, shortfall });
+  const request: ExtendRequest = {
     id: crypto.randomUUID(),
     kind: "extend",
     seconds,
-    budget: isAbove || isDefault ? atMost.toString() : undefined,
-  } as const;
-  return provision ? { ...request, upTo: run.extendedSeconds + seconds } : request;
+    budget: excess > 0n ? atMost.toString() : undefined,
+    ...(provision && { upTo: run.extendedSeconds + seconds }),
+  };
+  await provision?.provide(request, budget === null ? more : excess, signal);
+  return request;
+}
+
+/** The answer to an extension that nobody is asked about. */
+export async function requireWithinBudget({
+  more,
+  atMost,
+  budget,
+  isAboveBudget,
+}: ExtensionProposal): Promise<void> {
+  if (isAboveBudget)
+    throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
+      details: { more, atMost, budget },
+    });
 }

@@ -4,7 +4,6 @@ import { RunWatch } from "../lease/watch/run-watch.ts";
 import type { RunEvent, RunWatchOptions } from "../lease/watch/watch-options.ts";
 import { END_RULES, kindOfReason } from "../model/ends.ts";
 import { type KnownRun, leaseKey } from "../model/run.ts";
-import { releasedAdviceOf, worded } from "../model/stored-message.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import type { HealthReporter } from "./health/health-reporter.ts";
@@ -31,7 +30,6 @@ export class RunObserver {
   #phase: Phase | undefined;
   #saved: RunRecord["saved"];
   #hasDroppedResumed = false;
-  #diskProblem: string | undefined;
   /** True if this program knew of the run before it ended, and has not yet seen the providers report that end. */
   #owesLog: boolean;
 
@@ -100,10 +98,6 @@ export class RunObserver {
   async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
     await this.tellPhase(record);
     this.#health.relay(record);
-    const diskProblem = record.conditions ? undefined : record.diskProblem; // from a controller of release 0.4.0
-    if (hasRemoteController(record) && diskProblem !== undefined && diskProblem !== this.#diskProblem)
-      await this.#onEvent({ kind: "notice", notice: "disk-full", ...worded(releasedAdviceOf(diskProblem)) });
-    this.#diskProblem = diskProblem;
     this.#owesLog ||= record.end === undefined;
     await this.#sync(record, signal, { mayStop: false }, this.#account.host.files.arePrivate === true);
     const { watch } = this;

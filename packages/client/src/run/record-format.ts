@@ -1,6 +1,7 @@
 import { damagedRecordError, decodeRecord, encodeRecord, type RecordFormat } from "../model/record-format.ts";
 import { fromStoredRun, type StoredRun, toStoredRun } from "../model/stored-run.ts";
-import type { PendingOrder, RunRecord } from "./record.ts";
+import { withGatheredBudget } from "./older-formats/scattered-budget.ts";
+import type { PendingOrder, RecordedRun, RunRecord } from "./record.ts";
 
 export interface StoredRecord extends Omit<RunRecord, "run" | "pending"> {
   readonly run?: StoredRun | undefined;
@@ -26,6 +27,7 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     task: "object?",
     secrets: "string?",
     terms: "object?",
+    budget: "object?",
     heldBy: "array?",
     exposures: "array?",
     resumes: "string?",
@@ -43,7 +45,6 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     conditions: "array?",
     copies: "array?",
     log: "array?",
-    diskProblem: "string?",
     folder: "string?",
     end: "object?",
     isDelivered: "boolean?",
@@ -53,17 +54,26 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
   },
 };
 
+/** The functions that order a run return it with a copy of its budget. */
+const storedRunOf = (run: RecordedRun): StoredRun => toStoredRun({ ...run, budget: undefined });
+
 export function toStored({ run, pending, ...record }: RunRecord): StoredRecord {
-  const before = pending?.before && toStoredRun(pending.before);
-  return { ...record, run: run && toStoredRun(run), pending: pending && { ...pending, before } };
+  const before = pending?.before && storedRunOf(pending.before);
+  return { ...record, run: run && storedRunOf(run), pending: pending && { ...pending, before } };
 }
 
 /** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
 export function fromStored({ run, pending, ...record }: StoredRecord, path?: string): RunRecord {
   if (run !== undefined && !(Array.isArray(run.leases) && Array.isArray(run.orders)))
     throw damagedRecordError(RUN_RECORD_FORMAT, path, "run is not valid");
+  if (record.budget !== undefined && !/^\d+$/.test(record.budget.amount))
+    throw damagedRecordError(RUN_RECORD_FORMAT, path, "budget is not valid");
   const before = pending?.before && fromStoredRun(pending.before, path);
-  return { ...record, run: run && fromStoredRun(run, path), pending: pending && { ...pending, before } };
+  return withGatheredBudget({
+    ...record,
+    run: run && fromStoredRun(run, path),
+    pending: pending && { ...pending, before },
+  });
 }
 
 /** Converts a run record to and from text, for stores that have no files. `decode` throws as `fromStored` does. */

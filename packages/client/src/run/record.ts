@@ -51,13 +51,15 @@ export type Phase =
 /** Token base units, as decimal text. */
 export type Amount = string;
 
+/** A run as it was ordered. Its budget is the record's. */
+export type RecordedRun = Omit<Run, "budget">;
+
 /** A task as it was submitted. It is enough to order the task again, without its file. */
 export interface StoredTask
   extends ClientSettings,
     Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources" | "hubLogin" | "inheritance"> {
   readonly spec: TaskSpec;
   readonly rateCap?: Amount | undefined;
-  readonly budget?: Amount | undefined;
   readonly project?: { readonly name: string; readonly isCached: boolean } | undefined;
   /** The first few paths that were excluded from the inputs, kept to help explain a missing file. */
   readonly leftOut?: readonly string[] | undefined;
@@ -128,8 +130,6 @@ export interface AgreedTerms {
   readonly ratePerHour?: Amount | undefined;
   /** The cost shown to the user for a kept machine, covering all its runs, without the margin for a replacement. */
   readonly atMost?: Amount | undefined;
-  /** The maximum cost shown to the user, which is the budget of a task that has none. */
-  readonly budget?: Amount | undefined;
   /** True if the user chose to pay for this run in addition to others of the same name. */
   readonly isAdded?: boolean | undefined;
   /** True to resume from the snapshot that the run in `resumes` saved before a restart. */
@@ -145,7 +145,7 @@ export interface PendingOrder {
   readonly kind: "first" | "rerun" | "replace" | "move";
   readonly lease: Pick<OrderedLease, "taskId" | "index" | "node" | "orderBefore">;
   /** The state of the run to roll back to if the order is never mined. */
-  readonly before?: Run | undefined;
+  readonly before?: RecordedRun | undefined;
 }
 
 /** A site whose lease was given up, or has ended early. */
@@ -295,6 +295,8 @@ export interface RunRecord {
   /** The values of the run's secrets, encrypted with the spending key. They are deleted when the run is closed. */
   readonly secrets?: Hex | undefined;
   readonly terms?: AgreedTerms | undefined;
+  /** The task's `budget`, or else the maximum cost that the user was shown. Read it with `budgetOf`. */
+  readonly budget?: { readonly amount: Amount; readonly isDefault?: boolean | undefined } | undefined;
   /** @internal The nodes that could have changed the files which the run has loaded. Releases up to 0.4.0 do not record them. */
   readonly heldBy?: readonly Holder[] | undefined;
   /** @internal The questions and warnings about the run's secrets, oldest first. */
@@ -305,7 +307,7 @@ export interface RunRecord {
   readonly reuses?: Hex | undefined;
   readonly round?: number | undefined;
   /** The run as it was ordered, with its current and former leases. */
-  readonly run?: Run | undefined;
+  readonly run?: RecordedRun | undefined;
   /** Set instead of `run` if another machine ordered the run. `later` lists the orders after the first. */
   readonly foreign?: (RunRef & { readonly later?: readonly Hex[] }) | undefined;
   readonly pending?: PendingOrder | undefined;
@@ -326,8 +328,6 @@ export interface RunRecord {
   readonly copies?: readonly SnapshotCopy[] | undefined;
   /** The run's decisions and errors, oldest first. */
   readonly log?: readonly RunLogEntry[] | undefined;
-  /** The condition of a full disk, as commands and controllers up to release 0.4.0 read and write it. */
-  readonly diskProblem?: string | undefined;
   /** The local folder for the run's result. */
   readonly folder?: string | undefined;
   readonly end?: RunEnd | undefined;
@@ -344,9 +344,9 @@ export interface RunRecord {
 /** The optional fields that a record is certain to have at each stage of a run's life. The stored form is the same for all. */
 interface StageFields {
   /** An order has been saved, and is not yet known to be mined. */
-  ordering: { readonly run: Run; readonly pending: PendingOrder };
+  ordering: { readonly run: RecordedRun; readonly pending: PendingOrder };
   /** This machine has ordered the run, so it knows its leases and its spec. */
-  launched: { readonly run: Run };
+  launched: { readonly run: RecordedRun };
   /** The run is delivering, warm or ended. */
   ended: { readonly end: RunEnd };
 }
@@ -423,18 +423,6 @@ export const stopRequestOf = ({ wishes }: RunRecord): StopRequest | undefined =>
 /** Returns one entry per site, which is undefined unless the site needs a new provider. */
 export const unassignedSitesOf = (record: RunRecord): (UnassignedSite | undefined)[] =>
   runOf(record)?.leases.map((lease) => record.vacancies[leaseKey(lease)]) ?? [];
-
-/** Returns the run's budget, as raised by the extensions that the user has agreed to. */
-export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
-  const raised = wishes.flatMap(
-    (request) => (request.kind === "extend" && !request.refusal && request.budget) || [],
-  );
-  return run?.budget && raised.map(BigInt).reduce((most, one) => (one > most ? one : most), run.budget);
-}
-
-/** Tells whether the run's budget is the maximum that its plan showed, and not a limit that the user chose. */
-export const hasDefaultBudget = ({ terms, task }: RunRecord): boolean =>
-  terms?.budget !== undefined && task?.budget === undefined;
 
 /** Updates one request, unless it is already settled. */
 export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {

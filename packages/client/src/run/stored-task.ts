@@ -13,6 +13,7 @@ import { pickClientSettings } from "../task/client-settings.ts";
 import { createInputTrees } from "../task/input-trees.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { agreedBudgetOf, budgetOf, chosenBudgetOf } from "./budget.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
 import { bucketOf } from "./managed/bucket.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
@@ -33,7 +34,6 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
     ...(inheritance && { inheritance }),
     ...(hubLogin && { hubLogin: { endpoint: hubLogin.endpoint, token: hubLogin.token } }),
     rateCap: task.rateCap?.toString(),
-    budget: task.budget?.toString(),
     project: project && { name: project.name, isCached: project.isCached },
     leftOut: task.inputFacts?.leftOut.slice(0, MAX_STORED_PATHS),
     inputs: task.inputs && inputs,
@@ -65,8 +65,16 @@ export async function adoptTask(
   return account.update(id, (now) => ({
     ...now,
     task: stored,
+    budget: adoptedBudgetOf(now, task),
     run: now.run && { ...now.run, spec: { ...now.run.spec, env: { ...now.run.spec.env, ...values } } },
   }));
+}
+
+/** A task that a run adopts can raise its budget, but cannot take back what has been agreed. */
+function adoptedBudgetOf(record: RunRecord, { budget }: PreparedTask): RunRecord["budget"] {
+  if (budget === undefined) return record.budget;
+  const agreed = budgetOf(record) ?? 0n;
+  return agreedBudgetOf(budget > agreed ? budget : agreed);
 }
 
 /** The app of release 0.2.0 stored its runs with empty values for their secrets. */
@@ -89,11 +97,15 @@ export async function withLegacyTask(
   const task = await loading?.catch(() => undefined);
   if (task === undefined) return record;
   if (record.run !== undefined) return adoptTask(account, record, task);
-  return account.update(record.id, (now) => ({ ...now, task: storedTaskOf(task, record.id) }));
+  return account.update(record.id, (now) => ({
+    ...now,
+    task: storedTaskOf(task, record.id),
+    budget: adoptedBudgetOf(now, task),
+  }));
 }
 
 /** Reconstructs as much of a task as the ordered run contains. */
-function taskOfRecord({ taskId, spec, choice, secrets, budget, inputs, leases: [lease] }: Run): StoredTask {
+function taskOfRecord({ taskId, spec, choice, secrets, inputs, leases: [lease] }: Run): StoredTask {
   const project = lease?.volumes && { name: lease.volumes.project, isCached: lease.volumes.isCached };
   return {
     spec,
@@ -101,7 +113,6 @@ function taskOfRecord({ taskId, spec, choice, secrets, budget, inputs, leases: [
     secrets,
     project,
     prepaid: PREPAID_SECONDS,
-    budget: budget?.toString(),
     inputs: inputs && taskId,
   };
 }
@@ -117,16 +128,7 @@ export async function restoreTask(
   const stored = record.task ?? (record.run && taskOfRecord(record.run));
   if (stored === undefined || isConcealed(stored.spec)) throw inputMissingError("its task");
   if (record.task === undefined && blankSecretsOf(stored).length > 0) throw inputMissingError("its secrets");
-  const {
-    spec,
-    sources = [],
-    project: shared,
-    rateCap,
-    budget,
-    inputs: copy,
-    leftOut: _,
-    ...settings
-  } = stored;
+  const { spec, sources = [], project: shared, rateCap, inputs: copy, leftOut: _, ...settings } = stored;
   const folder = copy && (await files.loadInputs({ ...record, task: stored }));
   if (copy !== undefined && folder === undefined) throw inputMissingError("the files of its inputs");
   const volumes = Object.fromEntries((spec.volumes ?? []).map((name, at) => [name, spec.mounts?.[at] ?? ""]));
@@ -167,7 +169,7 @@ export async function restoreTask(
     signInputs: fetched.signInputs,
     bucket: bucketOf(files, record),
     rateCap: rateCap === undefined ? undefined : BigInt(rateCap),
-    budget: budget === undefined ? undefined : BigInt(budget),
+    budget: chosenBudgetOf(record),
   };
 }
 

@@ -285,7 +285,7 @@ describe("allowances on a chain", () => {
       assert.ok(await isOpenAllowance(market.publicClient, chain.network.deployment, one.address, [address]));
   });
 
-  it("get a voucher of one base unit only if a provider does not read the registry", async (t) => {
+  it("get no voucher, even if a provider does not read the registry", async (t) => {
     const { key, address, market } = await chain.account();
     const voucher = async () => {
       const given = await open([key]).give("ci", 0n);
@@ -296,10 +296,9 @@ describe("allowances on a chain", () => {
         await isOpenAllowance(market.publicClient, released.deployment, given.address, [address]),
       ];
     };
-    assert.deepEqual(await voucher(), [0n, false]);
     await node.announce(anOffer());
     t.after(() => node.announce(anOffer({ readsAllowances: true })));
-    assert.deepEqual(await voucher(), [1n, true]);
+    assert.deepEqual(await voucher(), [0n, false]);
   });
 
   it("never give two names one key, even if the chain drops a block", async () => {

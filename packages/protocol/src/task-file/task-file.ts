@@ -368,7 +368,9 @@ const fieldsSchema = z.strictObject({
     ),
   budget: moneyAmountSchema
     .meta({ examples: ["40 USDC"] })
-    .describe("Maximum price of the whole run. Default: twice the price of its time limit."),
+    .describe(
+      "Maximum price of the whole run. Default: twice the price of its time limit, and more if that is short.",
+    ),
   prepaid: durationSchema(MAX_RUN_SECONDS, "1h")
     .optional()
     .describe("Time that is always paid in advance. Default: 1h, or the whole run if that is shorter."),

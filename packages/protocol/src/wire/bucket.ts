@@ -61,7 +61,7 @@ export const manifestSchema = z.object({
   version: z.literal(1),
   /** The manifest's sequence number within the lease. It starts at 0, may skip numbers, and determines the slot. */
   sequence: count(2 ** 32),
-  /** The checkpoint's bundle. It is empty if the snapshot contains only output files. */
+  /** The checkpoint's bundle. Without a checkpoint it only dates the upload, and is the output's or an empty one. */
   checkpoint: bundleInfoSchema,
   /** The whole snapshot, including the output. Nodes on Dekuper 0.3.0 omit it, because they upload only the checkpoint. */
   snapshot: snapshotInfoSchema.optional(),

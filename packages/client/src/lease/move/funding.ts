@@ -3,9 +3,11 @@
  * fails. The contract frees a lease's prepayment only when it ends, and nodes prepare no order that the free balance cannot
  * prepay. So if the balance covers only one lease, the old one has to end first.
  */
+
 import { costOf, type LeaseRef, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
+import { budgetAfter } from "../../model/budget.ts";
 
 /** The budget must cover both providers for this long after the new order, even if the run has no files. */
 const MIN_OVERLAP_SECONDS = 300;
@@ -23,8 +25,7 @@ export const overlapSeconds = (bytes: number): number =>
  * the budget has left if that lease is paid until `paidUntil`, and the new one in full.
  */
 export function overlapDeadline(paidUntil: number, spare: bigint, oldRatePerHour: bigint): number {
-  if (oldRatePerHour === 0n) return Number.POSITIVE_INFINITY;
-  return paidUntil + Number((spare * 3600n) / oldRatePerHour) - STOP_SECONDS;
+  return paidUntil + budgetAfter(spare).secondsAt(oldRatePerHour) - STOP_SECONDS;
 }
 
 /** Returns the budget with which a small run can move at any time from one hourly price to another, in token base units. */

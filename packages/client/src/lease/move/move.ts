@@ -19,6 +19,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { RestoreData } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
@@ -146,7 +147,10 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       const words = describeExceededLimit({ ...task, ...limits }, lease.ratePerHour, await market.token());
       if (words !== undefined) throw noSuccessorError(run, [{ ...lease, words, isForNow: false }], "");
       if (limits.budget !== undefined && saved.phase !== "over") {
-        const spare = limits.budget - costOf(lease.ratePerHour, leaseSeconds(task.spec));
+        const spare = budgetAfter(
+          limits.budget,
+          costOf(lease.ratePerHour, leaseSeconds(task.spec)),
+        ).remaining;
         affordableUntil = Date.now() + 1000 * (overlapDeadline(paidUntil, spare, old.ratePerHour) - now);
       }
       await paused.commit(saved);

@@ -4,6 +4,7 @@ import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, maxOrderCostOf, readMinedOrders } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import { type NodeLeaseRef, type Run, type RunRef, trustChoiceOf } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
@@ -65,7 +66,7 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   if (leases.length === 0) throw runEndedError("The run has ended");
   const more = costOf(totalRateOf(leases), seconds);
   const cost = { more, atMost: tasks.reduce((sum, task) => sum + maxOrderCostOf(task), more) };
-  const { confirm = async ({ atMost }) => budget === undefined || atMost <= budget } = options;
+  const { confirm = async ({ atMost }) => budgetAfter(budget).allows(atMost) } = options;
   if (!(await confirm(cost)))
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than you allow.", {
       details: { ...cost, budget },

@@ -21,12 +21,14 @@ import {
   plainText,
   type Refusal,
   refusalMessage,
+  refusalWords,
   unsharedPathOf,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { Project } from "../../data/volumes/project.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import type { OutcomeSource } from "../../model/lease-outcome.ts";
 import type { DeclinedOffer, DeclineReason, FoundOffer, StrangerPrice } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
@@ -326,9 +328,11 @@ async function askForOffers(
       };
       const isTooDear = (rate: bigint) => priceRefusal(task, rate, token) !== undefined;
       const { alive, spareStorageMiB: _, ...answer } = await negotiateSize(sizes, ask, isTooDear);
+      const lacksRegistry =
+        market.network?.deployment.allowanceRegistry !== undefined && !offer?.readsAllowances;
       const reason =
         "refused" in answer
-          ? toDeclineReason(answer.refused)
+          ? toDeclineReason(answer.refused, lacksRegistry)
           : answer.workers < fewest || answer.workers > workers
             ? { words: `offers ${answer.workers} workers, which was not asked for`, isForNow: false }
             : answer.ratePerHour === 0n
@@ -413,13 +417,17 @@ function affordableWorkers(
   envelope: Envelope,
   rateOfOne: bigint,
 ): number {
-  const limits = [rateCap, budget && (budget * 3600n) / BigInt(leaseSeconds(spec))];
+  const limits = [rateCap, budgetAfter(budget).rateFor(leaseSeconds(spec))];
   const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
   return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
 }
 
-function toDeclineReason(refusal: Refusal): DeclineReason {
-  const parts = refusalMessage(refusal);
+/** `lacksRegistry` is true if the market has an allowance registry that the node does not read. */
+function toDeclineReason(refusal: Refusal, lacksRegistry = false): DeclineReason {
+  const parts =
+    refusal.reason === "not-served" && lacksRegistry
+      ? `${refusalWords(refusal)}, and none of their allowances until its network file has the allowance registry`
+      : refusalMessage(refusal);
   return {
     words: plainText(parts),
     isForNow: isPassing(refusal),

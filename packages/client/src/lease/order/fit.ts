@@ -21,6 +21,7 @@ import {
   type WorkerSize,
   workerRateOn,
 } from "@dekuper/protocol";
+import { budgetAfter } from "../../model/budget.ts";
 import {
   initialDataMiBOf,
   minWorkerSize,
@@ -122,7 +123,7 @@ const newestCuda = (machines: readonly PricedMachine[]): string =>
 function spareRate({ spec, rateCap, budget }: PriceLimits, rate: bigint): bigint | undefined {
   const spares = [
     ...(rateCap === undefined ? [] : [rateCap - rate]),
-    ...(budget === undefined ? [] : [((budget * 3600n) / BigInt(leaseSeconds(spec)) - rate) / 2n]),
+    ...(budget === undefined ? [] : [(budgetAfter(budget).rateFor(leaseSeconds(spec)) - rate) / 2n]),
   ];
   const [least] = spares.sort((one, other) => Number(one - other));
   return least !== undefined && least < 0n ? 0n : least;

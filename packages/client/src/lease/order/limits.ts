@@ -1,5 +1,6 @@
 import { costOf, formatAmount, leaseSeconds, type Order } from "@dekuper/protocol";
 import type { TokenInfo } from "../../chain/account.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import type { DeclineReason } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
@@ -26,6 +27,9 @@ export interface RunPrice {
  */
 export const defaultMarginOf = (planned: bigint): bigint => planned;
 
+/** A move pays two providers for five minutes, however short the run is. That would use up the margin of a shorter order. */
+const MIN_MARGIN_SECONDS = 1_800;
+
 /** Prices a task at an hourly rate. On a kept machine, `planned` is the cost of the machine with all of its runs. */
 export function priceAt(
   { order, budget }: Pick<PreparedTask, "budget"> & { readonly order: Pick<Order, "duration"> },
@@ -33,13 +37,14 @@ export function priceAt(
   planned = costOf(ratePerHour, order.duration),
 ): RunPrice {
   const price = { ratePerHour, atMost: planned, margin: 0n };
-  return priceWithin(budget ?? planned + defaultMarginOf(costOf(ratePerHour, order.duration)), price);
+  const margin = defaultMarginOf(costOf(ratePerHour, Math.max(order.duration, MIN_MARGIN_SECONDS)));
+  return priceWithin(budget ?? planned + margin, price);
 }
 
 /** Returns the same price under another budget. */
 export function priceWithin(budget: bigint, { ratePerHour, atMost, margin }: RunPrice): RunPrice {
   const planned = atMost - margin;
-  return { ratePerHour, atMost: budget, margin: budget > planned ? budget - planned : 0n };
+  return { ratePerHour, atMost: budget, margin: budgetAfter(budget, planned).remaining };
 }
 
 /** Describes the limit that an hourly price exceeds, if any. The price is in token base units. */
@@ -52,7 +57,7 @@ export function describeExceededLimit(
   if (rateCap !== undefined && rate > rateCap)
     return `costs ${money(rate)} an hour, the task allows ${money(rateCap)}`;
   const most = costOf(rate, leaseSeconds(spec));
-  if (budget !== undefined && most > budget)
+  if (budget !== undefined && !budgetAfter(budget).allows(most))
     return `may cost ${money(most)} in total, the budget is ${money(budget)}`;
   return undefined;
 }
@@ -62,7 +67,7 @@ export function describeExceededLimit(
  * not even cover the time reserved for saving the result.
  */
 export const affordableSeconds = (spec: PriceLimits["spec"], budget: bigint, rate: bigint): number =>
-  Number((budget * 3600n) / rate) - leaseSeconds({ ...spec, duration: 0 });
+  budgetAfter(budget).secondsAt(rate) - leaseSeconds({ ...spec, duration: 0 });
 
 /** Returns the reason to decline an offer whose hourly price exceeds a limit. `before` is a prefix for the message. */
 export function priceRefusal(

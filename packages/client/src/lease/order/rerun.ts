@@ -13,6 +13,7 @@ import {
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { maxOrderCostOf } from "../../chain/runs.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import { isSameProviderChoice } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import {
@@ -191,7 +192,7 @@ export async function rerunCostOf(
   if (missing > 0 && (await market.revision()) < 2) throw cannotReuseError({ reason: "lease-over" });
   const seconds = missing > 0 ? missing + (spec.keep ?? 0) : 0;
   const atMost = maxOrderCostOf(order) + costOf(ratePerHour, seconds);
-  if (budget === undefined || atMost <= budget)
+  if (budget === undefined || budgetAfter(budget).allows(atMost))
     return { seconds, atMost, at, extendedSeconds: order.leases[index]?.extendedSeconds ?? 0 };
   const token = await market.token();
   throw new DekuperError(

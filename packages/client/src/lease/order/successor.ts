@@ -21,6 +21,7 @@ import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/ru
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
@@ -126,7 +127,7 @@ export async function planSuccessor(
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? ownEnd } : one)),
     });
   const overhead = (await options.overheadFor?.(duration)) ?? 0n;
-  const budget = remainingLimit(
+  const { remaining: budget } = budgetAfter(
     effectiveBudget(task.budget, run.budget) ?? impliedBudget(run, orders),
     sum(orders.map(mostCost)) + overhead,
   );
@@ -147,7 +148,7 @@ export async function planSuccessor(
     },
     limits: {
       budget,
-      rateCap: remainingLimit(task.rateCap, totalRateOf(going)),
+      rateCap: budgetAfter(task.rateCap, totalRateOf(going)).remaining,
       choice: mergeProviderChoices(task.choice, run.choice),
       sizing: run.sizing && { ...run.sizing, volumesMiB: task.sizing?.volumesMiB, before },
     },
@@ -237,6 +238,3 @@ function impliedBudget({ order, leases }: Run, orders: readonly RunSummary[]): b
   const planned = costOf(orders[0]?.ratePerHour ?? totalRateOf(leases), order.duration) + sum(extensions);
   return planned + defaultMarginOf(planned);
 }
-
-const remainingLimit = (limit: bigint | undefined, used: bigint) =>
-  limit && (limit > used ? limit - used : 0n);

@@ -12,6 +12,8 @@ import { endKindOf } from "../../model/ends.ts";
 import type { RecordFormat } from "../../model/record-format.ts";
 import type { Run } from "../../model/run.ts";
 import { fromStoredRun, STORED_RUN_FORMAT, type StoredRun } from "../../model/stored-run.ts";
+import { budgetOf } from "../../run/budget.ts";
+import { withGatheredBudget } from "../../run/older-formats/scattered-budget.ts";
 import { newRecord, withPhase } from "../../run/phase.ts";
 import { type RunRecord, type StopRequest, stopRequestOf } from "../../run/record.ts";
 import { readRecord, tryReadRecord } from "../record-file.ts";
@@ -113,13 +115,15 @@ export class RunFiles {
     const { copyOf, specNeeds, ...rest } = stored;
     const needs = specNeeds?.filter((need) => need !== SECRETS_GUARD);
     const run = fromStoredRun({ ...rest, ...(needs?.length && { specNeeds: needs }) }, this.runPath);
-    if (record === undefined) return this.#recordOf(run, copyOf?.id ?? this.#taskId);
+    if (record === undefined) return withGatheredBudget(this.#recordOf(run, copyOf?.id ?? this.#taskId));
     // While the files were in use, the run could only be known from the chain.
     if (record.foreign !== undefined && copyOf === undefined)
-      return withPhase({ ...record, foreign: undefined, run, round: run.round, revision: 0 });
+      return withPhase(
+        withGatheredBudget({ ...record, foreign: undefined, run, round: run.round, revision: 0 }),
+      );
     if (record.run === undefined || record.phase === "ended") return record;
     const isChanged = copyOf?.state !== stateOf(run) && (record.revision === 0 || isAhead(run, record.run));
-    const merged = this.#withNotes(isChanged ? withChangedRun(record, run) : withRaisedBudget(record, run));
+    const merged = this.#withNotes(withRaisedBudget(isChanged ? withChangedRun(record, run) : record, run));
     return merged === record
       ? record
       : withPhase({ ...merged, revision: record.revision && record.revision + 1 });
@@ -196,10 +200,16 @@ export class RunFiles {
 function withChangedRun(record: RunRecord, run: Run): RunRecord {
   if (run.spec.salt === record.run?.spec.salt) return { ...record, run };
   const { task: _, end: __, isClosed: ___, isDelivered: ____, warmUntil: _____, ...same } = record;
-  return { ...same, run, name: run.spec.name, round: run.round };
+  return withGatheredBudget({
+    ...same,
+    budget: undefined,
+    run,
+    name: run.spec.name,
+    round: run.round,
+  });
 }
 
 const withRaisedBudget = (record: RunRecord, { budget = 0n }: Run): RunRecord =>
-  record.run?.budget !== undefined && budget > record.run.budget
-    ? { ...record, run: { ...record.run, budget } }
+  budget > (budgetOf(record) ?? budget)
+    ? { ...record, budget: { ...record.budget, amount: `${budget}` } }
     : record;

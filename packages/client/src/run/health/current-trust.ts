@@ -18,7 +18,7 @@ export function recordedChoiceOf({ record }: Pick<RunOverview, "record">): Provi
 
 /**
  * Adds a condition for each billed node that has lost trust. A run's supervisor records these too, but a kept
- * machine has none, and a released controller knows no policy.
+ * machine has none, and a controller learns of a change only when it is polled.
  */
 export async function withCurrentTrust(account: Account, run: RunOverview): Promise<RunOverview> {
   if (!run.isActive) return run;

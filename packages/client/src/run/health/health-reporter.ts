@@ -14,13 +14,7 @@ import {
   repeatsWatchNotice,
 } from "../../lease/watch/condition-notices.ts";
 import type { SnapshotCopy } from "../../lease/watch/copies.ts";
-import {
-  type Condition,
-  describeCondition,
-  describeRecovery,
-  dutyKey,
-  publicCondition,
-} from "../../model/conditions.ts";
+import { type Condition, describeRecovery, dutyKey, publicCondition } from "../../model/conditions.ts";
 import { errorMessageOf } from "../../model/end-messages.ts";
 import { worded } from "../../model/stored-message.ts";
 import type { RunNotification } from "../../task/webhook.ts";
@@ -80,7 +74,6 @@ export class HealthReporter {
       if (!condition.isFinal) this.#setCondition(dutyKey(condition), undefined);
     this.#change("takeover", (record) => ({
       ...record,
-      diskProblem: undefined,
       copies:
         record.copies?.filter(({ kind }) => kind === "bucket" || !areCopiesGone) ??
         (record.foreign ? undefined : []),
@@ -203,8 +196,7 @@ export class HealthReporter {
     this.#change(key, (record) => {
       const others = record.conditions?.filter((one) => dutyKey(one) !== key) ?? [];
       const conditions = condition === undefined ? others : [...others, condition];
-      const full = conditions.find(isWaitingForDisk);
-      return { ...record, conditions, diskProblem: full && describeCondition(full) };
+      return { ...record, conditions };
     });
   }
 

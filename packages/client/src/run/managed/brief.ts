@@ -2,12 +2,18 @@
  * Builds a controller's task. It is an ordinary task whose input files, called the brief, hold the records of the runs to
  * supervise, the key of their allowance, and those runs' own inputs.
  */
-import type { Network, SourceFile, SourceFolder, TaskFile } from "@dekuper/protocol";
+import {
+  DekuperError,
+  type Network,
+  PROTOCOL,
+  type SourceFile,
+  type SourceFolder,
+  type TaskFile,
+} from "@dekuper/protocol";
 import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../model/keys.ts";
 import type { LeaseOutcome } from "../../model/lease-outcome.ts";
-import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
@@ -15,6 +21,8 @@ import { cliTaskSettings } from "../../task/hiring-task.ts";
 export type PageRange = readonly [number, number];
 
 export interface ControllerBrief {
+  /** The `PROTOCOL` of the client that wrote it. */
+  readonly protocol: number;
   /** The allowance's name. `key` is its secret key. */
   readonly allowance: string;
   readonly key: Hex;
@@ -30,8 +38,8 @@ export interface ControllerBrief {
   readonly earlierKeys?: { readonly consumer: Hex; readonly data: Hex } | undefined;
   /** How the user's recent leases went, so that the controller ranks providers as the plan did. */
   readonly outcomes?: readonly LeaseOutcome[] | undefined;
-  /** The user's encoded trust settings, and the unresolved choice of each record: see `trust.ts`. */
-  readonly trust?: { readonly user: string; readonly choices: readonly ProviderChoice[] } | undefined;
+  /** The user's encoded trust settings. Each poll from the launching machine repeats them. */
+  readonly trust?: { readonly user: string } | undefined;
   /** See `overtime.ts`. */
   readonly overtimeSeconds?: number | undefined;
   /** How long a run may wait for its first provider, counted from the controller's order. */
@@ -50,9 +58,15 @@ export interface ControllerBrief {
 
 export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
   name: "brief of a controller",
-  version: 4,
-  migrations: { 2: (brief) => brief, 3: (brief) => brief, 4: (brief) => brief },
+  version: 5,
+  migrations: {
+    2: (brief) => brief,
+    3: (brief) => brief,
+    4: (brief) => brief,
+    5: (brief) => ({ ...brief, protocol: 2 }),
+  },
   fields: {
+    protocol: "number",
     allowance: "string",
     key: "string",
     parent: "string",
@@ -70,6 +84,21 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     bucket: "object?",
   },
 };
+
+/** Throws `VERSION_UNSUPPORTED` unless the brief comes from a client of the controller's own protocol. */
+export function requireOwnProtocol({ protocol }: ControllerBrief): void {
+  if (protocol === PROTOCOL) return;
+  throw new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `The controller speaks protocol ${PROTOCOL}, and the client that launched it protocol ${protocol}.`,
+    {
+      hint:
+        protocol < PROTOCOL
+          ? "Upgrade Dekuper on the machine that launches the run."
+          : "Ask the market's founder to upgrade its image of Dekuper.",
+    },
+  );
+}
 
 /** Returns a controller's keys. The first one orders its runs. */
 export function keysOfBrief({ key, earlierKeys }: ControllerBrief): [SpendingKey, ...SpendingKey[]] {
@@ -103,7 +132,7 @@ export const CONTROLLER_PATHS = {
  * under numbers, so that their ranks, modes and names have no effect on the controller's own pod.
  */
 export function controllerInputsOf(
-  brief: Omit<ControllerBrief, "pages" | "pagesOfRoles">,
+  brief: Omit<ControllerBrief, "protocol" | "pages" | "pagesOfRoles">,
   inputs: SourceFolder | ReadonlyMap<Hex, SourceFolder> | undefined,
 ): SourceFolder {
   const files: SourceFile[] = [];
@@ -124,9 +153,7 @@ export function controllerInputsOf(
     inputs === undefined || "files" in inputs
       ? { pages: inputs && add(inputs)[1] }
       : { pagesOfRoles: Object.fromEntries([...inputs].map(([id, folder]) => [id, add(folder)])) };
-  // An older controller must refuse a brief that it would misread, and can read all others.
-  const version = paging.pagesOfRoles ? 4 : brief.earlierKeys ? 3 : brief.bucket ? 2 : 1;
-  const { text } = encodeRecord({ ...BRIEF_FORMAT, version }, { ...brief, ...paging });
+  const { text } = encodeRecord(BRIEF_FORMAT, { ...brief, ...paging, protocol: PROTOCOL });
   return { files: [bytesFile(CONTROLLER_PATHS.brief, stringToBytes(text)), ...files] };
 }
 

@@ -1,12 +1,14 @@
 /** Judges whether a managed run's budget leaves room for a change of provider. */
+
 import { costOf, formatCost, leaseSeconds, type Token } from "@dekuper/protocol";
 import { budgetForMove } from "../../lease/move/funding.ts";
 import type { FoundOffers } from "../../lease/order/find.ts";
 import { totalRateOf } from "../../lease/order/limits.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 export interface BudgetMargin {
-  /** What one run's budget has left after a move, in token base units. Negative if it does not cover one. */
+  /** What one run's budget has left after a move, in token base units. 0 if it does not cover one. */
   readonly spare: bigint;
   readonly warning: string | undefined;
 }
@@ -22,12 +24,12 @@ export function budgetMarginOf(
   const hired = offers.slice(0, hires);
   const [[from = 0n], [to]] = [cheapestFirst(hired), cheapestFirst(offers.slice(hires))];
   const needs = costOf(totalRateOf(hired) - from, leaseSeconds(spec)) + budgetForMove(spec, from, to ?? from);
-  const spare = budget - needs;
+  const { remaining: spare, excess } = budgetAfter(budget, needs);
   const dear = declined.find(({ limit }) => limit === "budget");
   const cause =
     to === undefined
       ? dear && `${dear.provider} ${dear.words}`
-      : spare < 0n
+      : excess > 0n
         ? `that can take ${formatCost(needs, token)}`
         : undefined;
   return { spare, warning: cause && `The budget may not cover a move to another provider: ${cause}.` };

@@ -170,7 +170,7 @@ function withOrder(
     return { taskId, index, node, provider, sealedSpec, ...terms };
   });
   if (run === undefined || foreign !== undefined) {
-    const { secrets, choice, sizing, budget } = task;
+    const { secrets, choice, sizing } = task;
     const first: Run = {
       taskId: order.taskId,
       leases: hired,
@@ -181,7 +181,6 @@ function withOrder(
       secrets,
       choice,
       sizing,
-      budget: budget === undefined ? undefined : BigInt(budget),
     };
     return { ...next, run: first, foreign: undefined };
   }

@@ -23,7 +23,6 @@ import {
   withReport,
   withRequests,
 } from "./report.ts";
-import { withTaskChoice } from "./trust.ts";
 
 const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
@@ -39,8 +38,8 @@ export interface ControllerPod {
   /** The last saved report, or a version up to 30 seconds older. */
   readonly report: string | undefined;
   save(report: string): Promise<void>;
-  /** Makes the account's connections apply these settings. Without it, runs keep to the nodes that were trusted at the launch. */
-  saveTrust?(user: UserTrust): void;
+  /** Makes the account's connections apply these settings. */
+  saveTrust(user: UserTrust): void;
   /** Calls `answer` for each request from the user, until the signal aborts. */
   serve(answer: (request: string) => Promise<string>, signal: AbortSignal): Promise<void>;
   /** Returns where a run's result goes. */
@@ -67,7 +66,7 @@ export async function superviseManagedRuns(
   const last = pod.report === undefined ? undefined : decodeReport(pod.report);
   let trust: string | undefined;
   const applyTrust = (encoded: string | undefined): void => {
-    if (encoded === undefined || encoded === trust || pod.saveTrust === undefined) return;
+    if (encoded === undefined || encoded === trust) return;
     pod.saveTrust(decodeUserTrust(encoded));
     trust = encoded;
   };
@@ -171,9 +170,8 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   for (const text of [earlier, moreEarlier].flat()) await store.save(recordText.decode(text));
   await logOutcomes(account.host, account.access().key.account.address, brief.outcomes ?? []);
   const ids: Hex[] = [];
-  for (const [at, text] of records.entries()) {
-    const resolved = { ...recordText.decode(text), controller };
-    const given = brief.trust && pod.saveTrust ? withTaskChoice(resolved, brief.trust.choices[at]) : resolved;
+  for (const text of records) {
+    const given = { ...recordText.decode(text), controller };
     const { id } = given;
     const last = reported.find((record) => record.id === id);
     // After a restart within the same pod, the records are still on disk.

@@ -451,7 +451,6 @@ function withoutController(record: RunRecord, goneAt: number): RunRecord {
     controller: controller && { ...controller, goneAt },
     unsureUntil: goneAt + ORDER_IN_FLIGHT_SECONDS,
     isPreparing: undefined,
-    diskProblem: undefined,
     conditions: undefined,
     copies: record.copies?.filter(({ kind }) => kind === "bucket"),
   };

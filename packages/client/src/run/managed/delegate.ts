@@ -26,7 +26,6 @@ import { CONTROLLER_PATHS, type ControllerBrief, controllerInputsOf, controllerT
 import { ownerOf, presignFolders } from "./bucket.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
-import { resolvedChoiceOf, withTaskChoice } from "./trust.ts";
 
 /** The hand-over of one submission's runs to a controller. */
 export interface Delegation {
@@ -176,11 +175,9 @@ async function launchController(
   const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
   const { bucket, files } = await prepareBucketAccess(account, hiring, records);
   const [orders, seen = []] = await Promise.all([market.runs(addressOf(access)), access.outcomes?.()]);
-  const source = trustOf(access);
-  const policy = await source.policy();
   const [earlier, ...moreEarlier] = resumes.map((record) => textOf(asEarlierRun(record)));
   const brief = {
-    trust: { user: encodeUserTrust(source.user()), choices: records.map(({ task }) => task?.choice ?? {}) },
+    trust: { user: encodeUserTrust(trustOf(access).user()) },
     bucket,
     allowance: name,
     parent: addressOf(access),
@@ -188,9 +185,7 @@ async function launchController(
     overtimeSeconds,
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
-    records: records.map((record) =>
-      textOf(withTaskChoice(record, resolvedChoiceOf(policy, record.task?.choice))),
-    ),
+    records: records.map(textOf),
     outcomes: retainedOutcomes(mergeOutcomes(orders, account.now(), seen), account.now()),
     earlier,
     moreEarlier: moreEarlier.length > 0 ? moreEarlier : undefined,

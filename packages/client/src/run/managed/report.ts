@@ -21,9 +21,9 @@ export interface ControllerReport {
   /** Unix time in milliseconds, by the controller's clock. */
   readonly at: number;
   readonly records: readonly RunRecord[];
-  /** The address that gets the unspent money. Controllers of release 0.3.0 omit it, and cannot change it. */
+  /** The address that gets the unspent money. Reports of release 0.3.0 lack it. */
   readonly refundTo?: Address | undefined;
-  /** The encoded trust settings that the controller applies. Released controllers omit them. */
+  /** The encoded trust settings that the controller applies. Reports of releases up to 0.4.0 lack them. */
   readonly trust?: string | undefined;
 }
 
@@ -84,7 +84,7 @@ const unreadableReportError = () =>
  * Requests that the controller has not seen are kept, as are answers that it has forgotten.
  */
 export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
-  const { run, pending, isPreparing, vacancies, saved, diskProblem, end, isClosed } = reported;
+  const { run, pending, isPreparing, vacancies, saved, end, isClosed } = reported;
   const { deliver: _, ...retries } = reported.retries;
   const own = new Map(record.wishes.map((request) => [request.id, request]));
   const theirs = reported.wishes.map((request) => {
@@ -100,9 +100,9 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     vacancies,
     ...(reported.verdicts && { verdicts: { ...reported.verdicts, ...record.verdicts } }),
     saved,
-    diskProblem,
     retries,
     isClosed,
+    budget: record.budget ?? reported.budget,
     managedBucket: record.managedBucket ?? reported.managedBucket,
     foreign: run === undefined ? record.foreign : undefined,
     end: end ?? (runOf(record) && record.isDelivered ? record.end : undefined),

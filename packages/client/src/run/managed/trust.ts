@@ -1,33 +1,7 @@
-/**
- * Carries the trust policy to a controller, and keeps a controller from widening it.
- *
- * The brief's records name the nodes that were trusted at the launch, because a released controller knows only `only` and
- * `never`. A current controller replaces that list with the task's own choice and the user's settings, and reads the
- * endorsements itself. Each poll from the launching machine repeats those settings.
- */
+/** Keeps a controller from widening the user's trust policy. */
 
-import { namedNodesOf } from "../../lease/order/chosen-nodes.ts";
-import { mergeProviderChoices, type ProviderChoice } from "../../model/provider-choice.ts";
-import { type TrustPolicy, trustedNodesOf } from "../../model/trust.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { RunRecord } from "../record.ts";
-
-/** Expresses a policy in the fields that every release applies. */
-export function resolvedChoiceOf(
-  policy: TrustPolicy,
-  choice: ProviderChoice | undefined,
-): ProviderChoice | undefined {
-  const named = namedNodesOf(choice);
-  const only =
-    policy.exists && choice?.trust === undefined
-      ? trustedNodesOf(policy, choice).filter((node) => named?.includes(node) ?? true)
-      : named;
-  return mergeProviderChoices(choice, { only, never: policy.blocked });
-}
-
-export const withTaskChoice = (record: RunRecord, choice: ProviderChoice | undefined): RunRecord => ({
-  ...record,
-  task: record.task && { ...record.task, choice },
-});
 
 /**
  * Replaces the choice in a reported run with the user's own, so that it makes no node trusted for a takeover or a resume. A

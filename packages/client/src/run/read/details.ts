@@ -84,13 +84,13 @@ export async function readDetails(
   };
 }
 
-/** Supervisors up to release 0.4.0 record a full disk without a condition. */
-function diskWarnings({ record, supervisor, conditions }: RunOverview): RunDetails["warnings"] {
+/** A download that has been given up has no condition. */
+function diskWarnings({ record, conditions }: RunOverview): RunDetails["warnings"] {
   if (conditions.some(({ code }) => code === "DISK_FULL")) return [];
   const error = record?.isDelivered ? undefined : record?.retries.deliver?.error;
-  const message =
-    error?.code === "DISK_FULL" ? `${error.message} ${error.hint}` : supervisor && record?.diskProblem;
-  return message ? [{ kind: "disk-full", message }] : [];
+  return error?.code === "DISK_FULL"
+    ? [{ kind: "disk-full", message: `${error.message} ${error.hint}` }]
+    : [];
 }
 
 async function canResume(

@@ -9,8 +9,9 @@ import {
   type RunStatus,
   type Token,
 } from "@dekuper/protocol";
+import { budgetAfter } from "../../model/budget.ts";
+import { budgetOf, hasDefaultBudget } from "../budget.ts";
 import type { RunOverview } from "../overview.ts";
-import { budgetOf, hasDefaultBudget } from "../record.ts";
 
 /** How fast a run advances. Amounts are in token base units, without a controller's cost, and times are Unix times. */
 export interface Pace {
@@ -131,7 +132,7 @@ function overrunOf(
 ): Overrun | undefined {
   // A default budget rises with every extension.
   const budget = record && !hasDefaultBudget(record) ? budgetOf(record) : undefined;
-  const exceedsBudget = (cost: bigint): boolean => budget !== undefined && cost > budget;
+  const exceedsBudget = (cost: bigint): boolean => !budgetAfter(budget).allows(cost);
   const late = endsAt - timeLimitAt;
   if (late <= 0 && !exceedsBudget(expectedCost)) return undefined;
   // Nodes extend to 30 days from now, and a controller only while the presigned URLs for its bucket last.

@@ -1,6 +1,7 @@
+import { budgetAfter } from "../../model/budget.ts";
+import { budgetOf, hasDefaultBudget } from "../budget.ts";
 import type { ExtensionProposal } from "../extension.ts";
 import type { RunOverview } from "../overview.ts";
-import { budgetOf, hasDefaultBudget } from "../record.ts";
 
 type Confirm = (proposal: ExtensionProposal) => Promise<void>;
 
@@ -38,12 +39,9 @@ function totalOf(runs: readonly RunOverview[], proposals: readonly ExtensionProp
   const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
   const more = sum(proposals.map((one) => one.more));
   const margin = sum(proposals.map((one) => one.margin));
-  const shares = runs.map(({ record }) => {
-    const share = (record && budgetOf(record)) ?? record?.task?.budget ?? record?.terms?.budget;
-    return share === undefined ? undefined : BigInt(share);
-  });
+  const shares = runs.map(({ record }) => record && budgetOf(record));
   // No member can borrow from another, which may yet need its whole share.
-  const overdrawn = proposals.map(({ atMost, budget }) => (budget && atMost > budget ? atMost - budget : 0n));
+  const overdrawn = proposals.map(({ atMost, budget }) => budgetAfter(budget ?? undefined, atMost).excess);
   const budget = shares.includes(undefined) ? undefined : sum(shares as bigint[]);
   const { shortfall } = proposals.find(({ shortfall }) => shortfall) ?? {};
   if (budget === undefined || runs.some(({ record }) => record && hasDefaultBudget(record))) {

@@ -1,10 +1,9 @@
-import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { ExtendedRun } from "../../lease/order/extend.ts";
 import type { LogEvent } from "../../lease/watch/logs.ts";
 import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
-import type { ExtensionProposal } from "../extension.ts";
+import { type ExtensionProposal, requireWithinBudget } from "../extension.ts";
 import { groupOf } from "../groups/group.ts";
 import type { LogOptions } from "../read/reader.ts";
 import type { RunRecord } from "../record.ts";
@@ -91,17 +90,7 @@ export class GroupHandle extends RunHandle {
       const { isActive, leases, end } = runs[at + 1] ?? {};
       return isActive && leases?.length && end === undefined;
     });
-    const refuseAboveBudget = async ({ more, atMost, budget }: ExtensionProposal): Promise<void> => {
-      if (typeof budget === "bigint" && atMost > budget)
-        throw new DekuperError(
-          "NOT_ALLOWED",
-          "The run was not extended: it could cost more than its budget.",
-          {
-            details: { more, atMost, budget },
-          },
-        );
-    };
-    const [lead] = await confirmTogether(runs, confirm ?? refuseAboveBudget, [
+    const [lead] = await confirmTogether(runs, confirm ?? requireWithinBudget, [
       (agree) => super.extend(seconds, { ...how, confirm: agree }),
       ...running.map(
         (replica) => (agree: (proposal: ExtensionProposal) => Promise<void>) =>

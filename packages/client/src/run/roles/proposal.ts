@@ -13,6 +13,7 @@ import {
 } from "@dekuper/protocol";
 import type { TokenInfo } from "../../chain/account.ts";
 import { priceAt } from "../../lease/order/limits.ts";
+import { budgetAfter } from "../../model/budget.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import { mayWait } from "../admission-effects.ts";
@@ -64,7 +65,7 @@ async function priceGroup(
   });
   const priced = (await Promise.all(pricing)).flat();
   const claims = priced.map(claimOf);
-  const isShort = budget !== undefined && leastBudgetOf(claims) > budget;
+  const isShort = budget !== undefined && !budgetAfter(budget).allows(leastBudgetOf(claims));
   const shares = budget === undefined || isShort ? undefined : divideBudget(budget, claims);
   const members = priced.flatMap((member, at) =>
     shares === undefined ? member : shares[at] === undefined ? [] : withShare(member, shares[at]),
@@ -162,9 +163,10 @@ function claimOf({ entry, task, proposal: { offers, price } }: ProposedMember): 
 function withShare(member: ProposedMember, budget: bigint): ProposedMember {
   const { task, proposal } = member;
   const { price } = proposal;
-  const affordable = (budget * 3_600n) / BigInt(task.order.duration);
+  const affordable = budgetAfter(budget).rateFor(task.order.duration);
   const limited = { ...task, budget };
-  const isDear = price !== undefined && costOf(price.ratePerHour, task.order.duration) > budget;
+  const isDear =
+    price !== undefined && !budgetAfter(budget).allows(costOf(price.ratePerHour, task.order.duration));
   const capped = price && priceAt(limited, isDear ? affordable : price.ratePerHour);
   return { ...member, task: limited, proposal: { ...proposal, price: capped } };
 }

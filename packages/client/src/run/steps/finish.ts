@@ -310,7 +310,7 @@ export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Pr
       event: problem !== undefined || endRuleOf(kind).isFailure ? "failed" : "ended",
       words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
     });
-  await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
+  await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined }));
   if (record.parent !== undefined) await account.controllers.allowances.collect(record.consumer);
   if (account.host.files.dropCheckpoints !== undefined) await pruneCheckpointsAtEnd(account, record);
   const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;

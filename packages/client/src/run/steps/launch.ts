@@ -16,6 +16,7 @@ import type { FoundOffer } from "../../model/offer.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
+import { budgetOf } from "../budget.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
 import { encryptNote } from "../note.ts";
@@ -120,11 +121,10 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
 }
 
 /** Applies the default budget. The search for offers does without it, because it would size the workers to fit a budget. */
-function withAgreedBudget<Task extends PreparedTask>(task: Task, { terms }: RunRecord): Task {
-  return task.budget !== undefined || terms?.budget === undefined
-    ? task
-    : { ...task, budget: BigInt(terms.budget) };
-}
+const withAgreedBudget = <Task extends PreparedTask>(task: Task, record: RunRecord): Task => ({
+  ...task,
+  budget: budgetOf(record),
+});
 
 async function offersFor(context: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
   const { access, record, signal, onSearched, ticket, isInGang } = context;

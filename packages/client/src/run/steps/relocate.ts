@@ -10,9 +10,10 @@ import { type EndKind, hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
+import { budgetOf } from "../budget.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { fetchControllerCopies } from "../managed/held.ts";
-import { budgetOf, type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
+import { type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { emitMessage, MIN_SEARCH_SECONDS, orderOptionsFor, type StepContext } from "./context.ts";

@@ -5,11 +5,11 @@ import { wasOrdered } from "../../lease/order/mining.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { leaseKey } from "../../model/run.ts";
 import type { StoredError } from "../../model/stored-error.ts";
+import { budgetOf, highestRaiseOf } from "../budget.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
 import { leaveRecordedQueues } from "../queue-place.ts";
 import {
-  budgetOf,
   type ExtendRequest,
   isOpenRequest,
   type RunRecord,
@@ -132,13 +132,12 @@ export function withSettledRequest(
   refusal?: StoredError,
 ): RunRecord {
   const next = withRequest(record, request.id, { settledAt, refusal });
-  const isRecent = (one: RunRequest, at: number) =>
-    isOpenRequest(one) || one.kind === "stop" || at >= next.wishes.length - 16;
-  // An open extension may still be refused, so its budget is not stored in the run yet. `budgetOf` accounts for it.
-  const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpenRequest(one)) });
+  // An open extension may still be refused, so it cannot stand in for an earlier raise of the budget.
+  const raise = highestRaiseOf({ wishes: next.wishes.filter((one) => !isOpenRequest(one)) });
+  const isNeeded = (one: RunRequest, at: number) =>
+    isOpenRequest(one) || one.kind === "stop" || one === raise || at >= next.wishes.length - 16;
   const { [`wish ${request.id}`]: _, ...retries } = next.retries;
   // An interrupted move may have left `isPreparing` set.
   const isPreparing = request.kind === "move" ? undefined : next.isPreparing;
-  const run = next.run && { ...next.run, budget };
-  return { ...next, run, wishes: next.wishes.filter(isRecent), retries, isPreparing };
+  return { ...next, wishes: next.wishes.filter(isNeeded), retries, isPreparing };
 }

@@ -69,6 +69,17 @@ async function search(
 const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, hasImage: false });
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });
 
+it("says why a private node whose network file lacks the allowance registry admits no allowance", async () => {
+  const answer = { refused: { reason: "not-served" } };
+  const network = aNetwork({ deployment: { ...aNetwork().deployment, allowanceRegistry: address(20) } });
+  const nodes = [{ answer }, { answer, offer: { readsAllowances: true } }];
+  const { declined } = await search(nodes, {}, undefined, undefined, network);
+  deepEqual(
+    declined.filter(({ words }) => /until its network file has/.test(words)).map(({ provider }) => provider),
+    ["p0"],
+  );
+});
+
 it("asks only the workstations that share a task's folders, however cheap the others are", async () => {
   const answer = offered(5n);
   const nodes = [{ answer: offered(1n) }, { offer: { sharedFolders: ["/mnt/data"] }, answer }];

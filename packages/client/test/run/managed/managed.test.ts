@@ -375,7 +375,7 @@ describe("a controller's files", () => {
     deepEqual(listed.files, [{ path: "brief.json", mode: 0o755, mtime: 0, rank: 1 }]);
   });
 
-  it("keep each role's inputs apart, in a brief that an older controller refuses", async () => {
+  it("keep each role's inputs apart", async () => {
     const brief = {
       allowance: "",
       key: "0x",
@@ -393,10 +393,8 @@ describe("a controller's files", () => {
     const read = async (path: string) =>
       Buffer.from((await laid.find((file) => file.path === path)?.read(0, 1_000)) ?? []).toString();
     const text = await read(CONTROLLER_PATHS.brief);
-    equal(JSON.parse(text).version, 4);
     deepEqual(decodeRecord(BRIEF_FORMAT, text).pagesOfRoles, { "0x01": [0, 1], "0x02": [1, 2] });
     equal(await read(CONTROLLER_PATHS.file(1, 0)), "server.py");
-    throws(() => decodeRecord({ ...BRIEF_FORMAT, version: 3 }, text), { code: "VERSION_UNSUPPORTED" });
   });
 
   async function save(store: CheckpointStore, fill: number, size: number): Promise<Digest> {

@@ -1,4 +1,4 @@
-import { deepEqual, equal, fail, match, ok } from "node:assert/strict";
+import { deepEqual, equal, fail, match, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { bytesToHex, bytesToString, zeroHash } from "viem";
 import {
@@ -18,6 +18,7 @@ import {
   type ControllerBrief,
   controllerInputsOf,
   keysOfBrief,
+  requireOwnProtocol,
 } from "../../../src/run/managed/brief.ts";
 import { budgetMarginOf } from "../../../src/run/managed/budget.ts";
 import { newManagedName } from "../../../src/run/managed/control.ts";
@@ -86,7 +87,7 @@ describe("a resumed managed run", () => {
     );
   });
 
-  it("has the only kind of brief that a controller of release 0.4.0 must refuse", async () => {
+  it("has the earlier keys in its brief, which a controller of another protocol refuses", async () => {
     const [key, consumer, data] = [newSpendingKey(), newSpendingKey(), newSpendingKey()];
     const hexOf = (one: SpendingKey) => bytesToHex(one.reveal());
     const textOf = async (change: Partial<ControllerBrief>): Promise<string> => {
@@ -103,10 +104,14 @@ describe("a resumed managed run", () => {
     };
     const earlierKeys = { consumer: hexOf(consumer), data: hexOf(data) };
     const texts = await Promise.all([{ overtimeSeconds: HOUR }, { bucket: {} }, { earlierKeys }].map(textOf));
-    deepEqual(
-      texts.map((text) => JSON.parse(text).version),
-      [1, 2, 3],
-    );
+    const [own = fail()] = texts.map((text) => decodeRecord(BRIEF_FORMAT, text));
+    requireOwnProtocol(own);
+    throws(() => requireOwnProtocol({ ...own, protocol: own.protocol + 1 }), {
+      code: "VERSION_UNSUPPORTED",
+      hint: /founder/,
+    });
+    const stored = decodeRecord(BRIEF_FORMAT, JSON.stringify({ ...own, version: 1, protocol: undefined }));
+    throws(() => requireOwnProtocol(stored), { hint: /machine that launches/ });
     deepEqual(
       texts.map((text) => keysOfBrief(decodeRecord(BRIEF_FORMAT, text)).map(seedOf)),
       [[seedOf(key)], [seedOf(key)], [seedOf(data), seedOf(data)]],

@@ -1,39 +1,18 @@
 import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { trustPolicyOf } from "../../../src/model/trust.ts";
-import { EMPTY_USER_TRUST } from "../../../src/model/user-trust.ts";
 import { trustedNodes } from "../../../src/run/managed/proposal.ts";
 import { withControllerReport } from "../../../src/run/managed/report.ts";
-import { resolvedChoiceOf } from "../../../src/run/managed/trust.ts";
 import { newRecord } from "../../../src/run/phase.ts";
 import type { PreparedTask } from "../../../src/task/task.ts";
 import { address, aNetwork, aRun } from "../../builders.ts";
 
-const [added, endorsed, blocked, stranger, lab] = [
-  address(1),
-  address(2),
-  address(3),
-  address(4),
-  address(5),
-];
+const [added, stranger, lab] = [address(1), address(4), address(5)];
 const network = aNetwork({ endorsers: [{ address: lab }] });
 
 describe("a managed run's trust", () => {
   it("takes a controller from the user's own nodes, and not from endorsers or `anyone`", () => {
     const task = { choice: { trust: "anyone", among: [stranger] } } as unknown as PreparedTask;
     deepEqual([trustedNodes(network, task), trustedNodes(network, task, [], [added])], [[], [added]]);
-  });
-
-  it("reaches a released controller as `only` and `never`", () => {
-    const policy = trustPolicyOf(
-      network,
-      { ...EMPTY_USER_TRUST, nodes: [added], blocked: [blocked] },
-      [endorsed, blocked].map((subject) => ({ endorser: lab, subject, status: "active" })),
-    );
-    deepEqual(resolvedChoiceOf(policy, undefined), { only: [added, endorsed], never: [blocked] });
-    deepEqual(resolvedChoiceOf(policy, { among: [endorsed, stranger] })?.only, [endorsed]);
-    deepEqual(resolvedChoiceOf(policy, { only: [stranger, blocked] })?.only, [stranger]);
-    deepEqual(resolvedChoiceOf(policy, { trust: "anyone" }), { trust: "anyone", never: [blocked] });
   });
 
   it("is not widened by the controller's report", () => {

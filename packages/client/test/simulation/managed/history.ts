@@ -182,6 +182,7 @@ class ManagedHistory {
           .sort((one, other) => (one.round?.startedAt ?? 0) - (other.round?.startedAt ?? 0)),
       stop: () => exitOf(this.#stop(true)),
       extend: (seconds) => exitOf(this.#extend(seconds)),
+      unlocked: () => invariants.heldFrom(USER),
       wait,
       nextPayment: () =>
         new Promise((resolve) => {

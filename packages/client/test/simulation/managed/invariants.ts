@@ -44,9 +44,9 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
   }
 
   onRecord(program: Program, record: RunRecord, before: RunRecord | undefined): void {
-    const { id, name, task, pending, phase, controller } = record;
-    if (task?.budget && !this.entries.has(id))
-      this.entries.set(id, { budget: BigInt(task.budget), extensionSeconds: 0, leases: [] });
+    const { id, name, task, budget, pending, phase, controller } = record;
+    if (budget && !this.entries.has(id))
+      this.entries.set(id, { budget: BigInt(budget.amount), extensionSeconds: 0, leases: [] });
     if (controller?.lease) this.#controllers.set(record.consumer, controller.lease.taskId);
     if (phase !== before?.phase) program.note(`records ${name} ${short(id)} as ${phase}`);
     if (controller?.goneAt && !before?.controller?.goneAt)

@@ -37,6 +37,11 @@ export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
     from: "request.upTo !== undefined &&",
     to: "false &&",
   },
+  "a repeated extension pays its raise again": {
+    file: "client/src/run/managed/extension.ts",
+    from: "await readSurplus(account, record)",
+    to: "0n",
+  },
   "a controller hires after its own lease was stopped": {
     file: "client/src/run/managed/catch-up.ts",
     from: "isHere && lease && requireControllerLease",

@@ -20,6 +20,8 @@ export interface Stage {
   pods(): Pod[];
   stop(): Promise<void>;
   extend(seconds: number): Promise<void>;
+  /** What the allowances hold that no lease has locked. */
+  unlocked(): bigint;
   wait(seconds: number): Promise<void>;
   /** Resolves when the controller's next extension or replacement is mined. */
   nextPayment(): Promise<void>;
@@ -229,6 +231,21 @@ async function stopAfterUpgrade(stage: Stage): Promise<void> {
 }
 stopAfterUpgrade.task = {};
 
+async function repeatRefusedExtension(stage: Stage): Promise<void> {
+  await stage.submit();
+  const [provider] = stage.providers;
+  const { extend } = provider;
+  const before = stage.unlocked();
+  provider.extend = () => ({ refused: { reason: "draining" } });
+  await stage.extend(900);
+  const funded = stage.unlocked();
+  ok(funded > before, "The extension has not raised the allowance.");
+  await stage.extend(900);
+  ok(stage.unlocked() <= funded, "The allowance has got the same raise twice.");
+  provider.extend = extend;
+}
+repeatRefusedExtension.task = TIGHT_BUDGET;
+
 /** Each of these needs one of the `MISSING_GUARDS`. It has three seeds, which differ in their timing. */
 const RACES = [losePodAfterStop, losePodDuringExtension, outliveTakeover].flatMap((script) => [
   script,
@@ -250,4 +267,5 @@ export const SCRIPTS: readonly Script[] = [
   handOverDrainedRun,
   handOverLaunch,
   stopAfterUpgrade,
+  repeatRefusedExtension,
 ];
