@@ -13,7 +13,7 @@ import { type Draft, type DraftSource, newDraft, sourceOf } from "./draft.ts";
 import { isStart, STARTS } from "./examples.ts";
 import { withPreselectionKnown } from "./preselection.ts";
 import { withoutCheckedData } from "./recipe.ts";
-import { readLegacyDrafts } from "./released-drafts.ts";
+import { readLegacyDrafts } from "./older-formats/form-drafts.ts";
 import { withoutSecrets, withSecretsExtracted } from "./secrets.ts";
 
 /**

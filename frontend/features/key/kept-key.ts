@@ -26,7 +26,7 @@ const KEY_RECORD_FORMAT: RecordFormat<StoredKey> = {
   fields: { secret: "string", isSafe: "boolean?", former: "array?" },
 };
 
-const currentKeyEntryName = ({ chainId, taskRegistry }: Deployment) =>
+export const currentKeyEntryName = ({ chainId, taskRegistry }: Deployment) =>
   `dekuper.key.${chainId}.${taskRegistry}`;
 const keyringPrefixOf = ({ chainId, taskRegistry }: Deployment) =>
   `dekuper.keyring.${chainId}.${taskRegistry}.`;
@@ -123,18 +123,4 @@ function addToKeyring(deployment: Deployment, { secret, isSafe, former = [] }: S
 /** Deletes a signed-out key. The caller must first check that it is unused, or that the user can restore it. */
 export function eraseKey(deployment: Deployment, secret: Hex): void {
   deleteStoredRecord(KEY_RECORD_FORMAT, keyringEntryName(deployment, secret));
-}
-
-/** Returns the account that a wallet signed in to in this browser with Dekuper 0.1.0. */
-export function readLegacyAccount(deployment: Deployment, wallet: Address): Address | undefined {
-  const account = readText(`${currentKeyEntryName(deployment)}.${wallet}`) ?? "";
-  return isAddress(account) ? account : undefined;
-}
-
-/** Returns the wallets that signed in from this browser with Dekuper 0.1.0. */
-export function readLegacyWallets(deployment: Deployment): Address[] {
-  const prefix = `${currentKeyEntryName(deployment)}.`;
-  return storageKeysStartingWith(prefix)
-    .map((slot) => slot.slice(prefix.length))
-    .filter((name) => isAddress(name));
 }

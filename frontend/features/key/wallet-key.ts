@@ -7,7 +7,8 @@ import {
 } from "@dekuper/client/internal/account";
 import type { Market, MarketWallet } from "@dekuper/client/internal/market";
 import { bytesToHex } from "viem";
-import { isNewestStoredKey, readLegacyAccount } from "./kept-key.ts";
+import { isNewestStoredKey } from "./kept-key.ts";
+import { readLegacyAccount } from "./older-formats/wallet-accounts.ts";
 
 export interface WalletKeyOptions extends Pick<SignInContext, "requestSignature"> {
   /** Selects the derivation that Dekuper 0.1.0 used. */

@@ -9,7 +9,7 @@ import {
 } from "@dekuper/client/internal/storage";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
-import { legacyStopRequestOf, readLegacyRecords } from "./released-records.ts";
+import { legacyStopRequestOf, readLegacyRecords } from "./older-formats/run-stores.ts";
 import { reportProblem, withBrowserHint } from "./storage-problems.ts";
 
 const encodedRecordStore = browserStore<string>("records");

@@ -14,7 +14,7 @@ const dropAfterBackup = () => undefined;
 /** The database schema. Raise its version for a new store, or if an older app would misread values, but not for a new field. */
 const DATABASE_SCHEMA: DatabaseSchema = {
   name: "dekuper",
-  // Version 3 adds `records` (see released-records.ts). The upgrade also stops tabs with an older app, which would otherwise
+  // Version 3 adds `records` (see older-formats/run-stores.ts). The upgrade also stops tabs with an older app, which would otherwise
   // place orders in parallel with a supervisor.
   version: 3,
   stores: STORE_NAMES,

@@ -9,7 +9,7 @@ import { it } from "node:test";
 import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
 import { askHere, runHere } from "../../../../test/kit/in-process.ts";
 import { formatTuneCommand, recipeFlagsOf } from "../../../src/commands/runs/tune/flags.ts";
-import { formerReadingOf } from "../../../src/commands/runs/tune/former-reading.ts";
+import { formerReadingOf } from "../../../src/commands/runs/tune/older-formats/former-reading.ts";
 import { tunedModelOf } from "../../../src/commands/runs/tune/result.ts";
 import { openSeekable } from "../../../src/commands/runs/tune/seekable-file.ts";
 import { Terminal } from "../../../src/output/terminal.ts";

@@ -22,7 +22,7 @@ import { type Allowance, activeOrdersOf, controllerOrdersOf, withDescendants } f
 import { prepareKey } from "./allowance-gas.ts";
 import { markClosed } from "./allowance-ledgers.ts";
 import { sendAllCoin } from "./move-balance.ts";
-import { revokeVoucher } from "./released-allowances.ts";
+import { revokeVoucher } from "./older-contracts/token-allowances.ts";
 
 /** A holder can order again with the money that a stop frees. Each round of stops can cost the parent gas, hence the limit. */
 const MAX_ROUNDS = 3;

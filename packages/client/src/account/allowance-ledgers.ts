@@ -3,7 +3,7 @@ import type { Market } from "../chain/market.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { Ledger } from "./allowance-ledger.ts";
 import { registryOf } from "./allowance-registry.ts";
-import { TokenLedger } from "./released-allowances.ts";
+import { TokenLedger } from "./older-contracts/token-allowances.ts";
 
 /** Returns the market's ledgers, oldest first. New allowances go into the last. */
 export function ledgersOf(market: Market): readonly Ledger[] {

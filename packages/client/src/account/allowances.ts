@@ -31,7 +31,7 @@ import { deriveRootSecret, idOfRoot } from "./allowance-keys.ts";
 import type { Ledger, Parent } from "./allowance-ledger.ts";
 import { ledgersOf } from "./allowance-ledgers.ts";
 import { AllowanceReader } from "./allowance-reader.ts";
-import { vouchFor } from "./released-allowances.ts";
+import { vouchFor } from "./older-contracts/token-allowances.ts";
 
 /** What an account needs to act on behalf of its allowances. */
 export interface AllowanceAccess {

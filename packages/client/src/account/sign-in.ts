@@ -11,7 +11,7 @@ import { createSiweMessage } from "viem/siwe";
 import type { Market } from "../chain/market.ts";
 import type { MarketWallet } from "../chain/network-client.ts";
 import { newSpendingKey, type SpendingKey } from "../model/keys.ts";
-import { legacyKeyOf } from "./legacy-key.ts";
+import { legacyKeyOf } from "./older-formats/typed-data-key.ts";
 import { deriveSignatureKey, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
 /** The wallet that signs in, and the market and website that it signs in to. */

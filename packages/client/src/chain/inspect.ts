@@ -27,7 +27,7 @@ import {
 import { failedTo } from "./errors.ts";
 import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
 import type { ChainAccess } from "./logs.ts";
-import { releasedRevisions } from "./released-revisions.ts";
+import { releasedRevisions } from "./older-contracts/fingerprints.ts";
 
 /** A market's properties, as read from the chain. */
 export interface MarketFacts {

@@ -36,7 +36,7 @@ import {
   type TaskState,
 } from "./leases.ts";
 import { LogCache, type LogStore, type ScanOptions } from "./log-cache.ts";
-import { LogHistory } from "./log-history.ts";
+import { LogHistory } from "./older-contracts/log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
 import { type PaymentOptions, type PaymentStore, Payments, type SentPayment } from "./payments.ts";

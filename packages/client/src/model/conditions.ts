@@ -3,6 +3,7 @@
  * to do about it. This module decides when a failure becomes a condition, and words it.
  */
 
+import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import {
   type ErrorCode,
   formatSeconds,
@@ -13,7 +14,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { StoredError } from "./stored-error.ts";
-import { partsToStore, releasedAdviceOf, restoredParts } from "./stored-message.ts";
+import { partsToStore, restoredParts } from "./stored-message.ts";
 import type { TrustVerdict } from "./trust.ts";
 
 interface DutyWording {
@@ -175,7 +176,7 @@ export function remedyMessageOf(condition: Pick<Condition, "type" | "remedy" | "
     plainText(own)
       .split("RUN")
       .every((part) => remedy.includes(part));
-  return restoredParts(remedy, remedyParts) ?? (isOwn ? own : releasedAdviceOf(remedy));
+  return restoredParts(remedy, remedyParts) ?? (isOwn ? own : parsePlainAdvice(remedy));
 }
 
 /** Returns a condition as the JSON output and webhooks show it. */

@@ -1,6 +1,7 @@
+import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import type { Message } from "@dekuper/protocol";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
-import { partsToStore, releasedAdviceOf, restoredParts } from "./stored-message.ts";
+import { partsToStore, restoredParts } from "./stored-message.ts";
 
 /** A `DekuperError` as JSON. */
 export interface StoredError
@@ -25,5 +26,5 @@ export function storedError(thrown: unknown): StoredError {
 export const errorOf = ({ code, message, hint, parts, ...more }: StoredError): DekuperError =>
   new DekuperError(code, restoredParts(message, parts?.message) ?? message, {
     ...more,
-    hint: restoredParts(hint, parts?.hint) ?? releasedAdviceOf(hint),
+    hint: restoredParts(hint, parts?.hint) ?? parsePlainAdvice(hint),
   });

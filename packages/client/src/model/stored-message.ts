@@ -1,17 +1,13 @@
-/**
- * Keeps a message's structure in records, beside the text that released programs read. Only text without that structure, which
- * releases up to 0.5.0 wrote, is searched for commands.
- */
+/** Keeps a message's structure in records, beside its text. */
 import {
   type Mention,
   type Message,
   type OptionName,
-  onCommandLine,
   plainText,
   type SettingName,
 } from "@dekuper/protocol";
 
-const COMMAND_OR_FLAG = /(^|[\s`(])--[a-z]|`dekuper /;
+export const COMMAND_OR_FLAG = /(^|[\s`(])--[a-z]|`dekuper /;
 
 /** A newer release may mention more, for which this one shows the default text. */
 const KNOWN_NAMES: readonly (SettingName | OptionName)[] = [
@@ -39,12 +35,6 @@ export function restoredParts(text: string, parts: Message | undefined): Message
   const isKnown = (mention: Mention): boolean =>
     "name" in mention ? KNOWN_NAMES.includes(mention.name) : NAMELESS_KINDS.includes(mention.kind);
   return parts.map((part) => (typeof part === "string" || isKnown(part) ? part : part.text));
-}
-
-/** Marks the sentences of a released program's advice that name a command or a flag. */
-export function releasedAdviceOf(text: string): Message {
-  if (!COMMAND_OR_FLAG.test(text)) return text;
-  return text.split(/(?<=\.)(?=\s)/).map((one) => (COMMAND_OR_FLAG.test(one) ? onCommandLine(one) : one));
 }
 
 /** Returns the fields with which an event carries a message. */

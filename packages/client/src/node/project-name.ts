@@ -3,6 +3,7 @@
  * so its name is derived from the repository and remembered across moves and changes of remote. A repository with
  * volumes keeps its project when it gets a new remote. Without a remote, a copy or a move to another disk is a new project.
  */
+import { folderProjectOf } from "./older-formats/folder-project.ts";
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { TaskWarning } from "@dekuper/protocol";
@@ -62,10 +63,6 @@ const MAX_REMEMBERED_PROJECTS = 1_000;
  * data.
  */
 export const projectNameOf = (path: string): string => nameOfRepository(repositoryOf(dirname(resolve(path))));
-
-/** Returns the default project name that releases up to 0.2.0 gave a task file in this folder. */
-export const legacyProjectNameOf = (folder: string): string =>
-  basename(resolve(folder)).slice(0, 63) || "root";
 
 const hasRepositoryHash = (name: string): boolean => /-[0-9a-f]{8}$/.test(name);
 
@@ -142,7 +139,7 @@ async function findPastUses(
       if (name === undefined || folder === undefined) return [];
       const use = { name, folder, volumes: named.map((volume) => volume.name) };
       if (name === noted?.name && hasRepositoryHash(name)) return [{ ...use, by: "us" }];
-      if (name === legacyProjectNameOf(file === undefined ? folder : dirname(file)))
+      if (name === folderProjectOf(file === undefined ? folder : dirname(file)))
         return [{ ...use, by: ownerOf(folder) }];
       // Another repository may have been in this folder.
       const isLeft = hasRepositoryHash(name) && (ownerOf(folder) === "gone" || !isTaken(name));
@@ -159,7 +156,7 @@ async function chooseProjectForVolumes(
   usual: string,
 ): Promise<ProjectChoice> {
   const { folder, volumes, existing = async () => [] } = search;
-  const released = legacyProjectNameOf(folder);
+  const released = folderProjectOf(folder);
   const wanted = uses.filter((use) => use.volumes.some((volume) => volumes.includes(volume)));
   const otherOf = (name: string) => wanted.find((use) => use.by === "other" && use.name === name);
   const ours = wanted.filter(({ by }) => by === "us");

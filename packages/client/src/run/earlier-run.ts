@@ -9,7 +9,8 @@ import { SECRET_RETENTION_SECONDS } from "./expiry.ts";
 import { compareWork } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { requireStage, stopRequestOf } from "./record.ts";
-import { hasLegacySecrets, type RecordSelector } from "./record-heads.ts";
+import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
+import type { RecordSelector } from "./record-heads.ts";
 import { belongsToProject, hasSavedWork, MAX_SEARCHED_RUNS } from "./saved-work.ts";
 import { withoutPendingOrder } from "./steps/context.ts";
 import { unassignSites } from "./steps/relocate.ts";
@@ -120,7 +121,7 @@ export async function cleanUpEndedRuns(account: Account, runs: readonly RunOverv
   for (const { record, phase, supervisor, endedAt = account.now() } of runs) {
     if (record?.run === undefined || phase !== "ended" || supervisor !== undefined) continue;
     const isDue = record.isClosed
-      ? hasLegacySecrets(record)
+      ? hasClearSecrets(record)
       : account.now() > endedAt + SECRET_RETENTION_SECONDS;
     if (!isDue) continue;
     await account.update(record.id, (now) => ({

@@ -150,7 +150,7 @@ export interface HostFiles extends InputEncryptionOptions {
   hubLogin?: SourceContext["hubLogin"];
   pinInputs(context: SourceContext): Promise<FetchedInputs>;
   /** Rebuilds a run's task from what an earlier release stored. */
-  formerTask?(
+  rebuildTask?(
     record: RunRecord,
     runs: EarlierRuns & Signer,
     signal?: AbortSignal,

@@ -2,21 +2,17 @@
 import type { Hex } from "viem";
 import type { RecordStore } from "./host.ts";
 import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
-import { hasSecrets } from "./secrets.ts";
+import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
 
 /** Picks the records to read, given their summaries sorted newest first. */
 export type RecordSelector = (heads: readonly RecordHead[]) => readonly RecordHead[];
-
-/** Tells whether a record was last written by an earlier release, which left the secrets in it. */
-export const hasLegacySecrets = ({ revision, run }: RunRecord): boolean =>
-  revision === 0 && run !== undefined && hasSecrets(run);
 
 export function headOf(record: RunRecord): RecordHead {
   const { id, consumer, parent, name, createdAt, origin, round, reuses, folder } = record;
   const run = runOf(record);
   const ordered = run && { taskId: run.taskId, orders: ordersIn(record) };
   const hasSucceeded = record.end?.kind === "succeeded";
-  const isAtRest = record.isClosed === true && !hasLegacySecrets(record);
+  const isAtRest = record.isClosed === true && !hasClearSecrets(record);
   const head = { id, consumer, name, createdAt, origin, round, reuses, folder, hasSucceeded, isAtRest };
   return { ...head, ...ordered, ...(parent && { parent }) };
 }

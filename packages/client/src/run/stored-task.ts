@@ -71,7 +71,7 @@ export async function adoptTask(
 }
 
 /** A task that a run adopts can raise its budget, but cannot take back what has been agreed. */
-function adoptedBudgetOf(record: RunRecord, { budget }: PreparedTask): RunRecord["budget"] {
+export function adoptedBudgetOf(record: RunRecord, { budget }: PreparedTask): RunRecord["budget"] {
   if (budget === undefined) return record.budget;
   const agreed = budgetOf(record) ?? 0n;
   return agreedBudgetOf(budget > agreed ? budget : agreed);
@@ -80,29 +80,6 @@ function adoptedBudgetOf(record: RunRecord, { budget }: PreparedTask): RunRecord
 /** The app of release 0.2.0 stored its runs with empty values for their secrets. */
 const blankSecretsOf = ({ spec, secrets = [] }: Pick<StoredTask, "spec" | "secrets">): string[] =>
   secrets.filter((name) => spec.env[name] === "");
-
-/** Adds the task to the record of a run that an earlier release ordered, if the host can still rebuild that task. */
-export async function withLegacyTask(
-  account: Account,
-  record: RunRecord,
-  signal?: AbortSignal,
-): Promise<RunRecord> {
-  if (record.task !== undefined || record.foreign !== undefined || record.isClosed) return record;
-  const loading = account.host.files.formerTask?.(
-    await account.reveal(record),
-    account.access(record.consumer),
-    signal,
-  );
-  // Without its task the run is still watched, and a change of provider reports what it lacks.
-  const task = await loading?.catch(() => undefined);
-  if (task === undefined) return record;
-  if (record.run !== undefined) return adoptTask(account, record, task);
-  return account.update(record.id, (now) => ({
-    ...now,
-    task: storedTaskOf(task, record.id),
-    budget: adoptedBudgetOf(now, task),
-  }));
-}
 
 /** Reconstructs as much of a task as the ordered run contains. */
 function taskOfRecord({ taskId, spec, choice, secrets, inputs, leases: [lease] }: Run): StoredTask {

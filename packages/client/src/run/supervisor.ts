@@ -44,7 +44,7 @@ import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
-import { withLegacyTask } from "./stored-task.ts";
+import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { awaitTrialSlot } from "./trial-limit.ts";
 import { waitingActivity } from "./waiting.ts";
 
@@ -220,7 +220,7 @@ export class Supervisor {
 
   /** Loads the record, and rebuilds its task if an earlier release ordered the run. */
   async adopt(signal: AbortSignal): Promise<RunRecord> {
-    return withLegacyTask(this.#account, await this.#account.load(this.#id), signal);
+    return withRebuiltTask(this.#account, await this.#account.load(this.#id), signal);
   }
 
   /** Tells whether a stored error was thrown in this process. */

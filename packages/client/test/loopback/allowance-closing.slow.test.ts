@@ -9,7 +9,7 @@ import {
   voucherOf,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { closingKeyOf } from "../../src/account/released-allowances.ts";
+import { closingKeyOf } from "../../src/account/older-contracts/token-allowances.ts";
 import type { SpendingKey } from "../../src/model/keys.ts";
 import {
   asIssuer,

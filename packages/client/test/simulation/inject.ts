@@ -49,7 +49,7 @@ export async function injectModelledAllowances(): Promise<void> {
   const { prepareKey, sendTransfer } = await import("./managed/coin-stand-ins.ts");
   const nothing = async (): Promise<void> => undefined;
   inject(inPackages("client/src/account/allowance-ledgers.ts"), { ledgersOf, isMarkedClosed, markClosed });
-  inject(inPackages("client/src/account/released-allowances.ts"), {
+  inject(inPackages("client/src/account/older-contracts/token-allowances.ts"), {
     vouchFor: nothing,
     revokeVoucher: nothing,
   });

@@ -1,5 +1,5 @@
 import { readFile, rm } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { DekuperError, msg, option } from "@dekuper/protocol";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
@@ -17,11 +17,10 @@ import { readHubLoginForInputs } from "../hub-login.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
-import { legacyProjectNameOf } from "../project-name.ts";
+import { taskRebuilder } from "../older-formats/task-from-file.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
-import { loadTask, readTaskFile } from "../task-file.ts";
 import { listWrittenFiles } from "../written-files.ts";
 import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
 import { importControllerCopies } from "./held-copies.ts";
@@ -115,25 +114,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     dropInputs: (id) => rm(inputsAt(id), { recursive: true, force: true }).catch(() => undefined),
     hubLogin: () => readHubLoginForInputs(env),
     pinInputs: (context) => pinRemoteInputs({ ...context, env }),
-    formerTask: async ({ run, origin: { file: path } }, runs, signal) => {
-      if (run === undefined || path === undefined) return undefined;
-      const { market, key } = runs;
-      const { salt, duration, env: own } = run.spec;
-      // The run keeps its own variables and time limit, which this process may not have been given.
-      const read = await readTaskFile(path, { duration: `${duration}s` });
-      const project = run.leases[0]?.volumes?.project ?? read.project ?? legacyProjectNameOf(dirname(path));
-      const file = { ...read, project };
-      const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
-      const inputs = await readInputsCopy(inputsAt(run.taskId));
-      // The run has these already. Anything else that the file asks for by now needs a grant.
-      const access = {
-        typed: {
-          project: run.leases[0]?.volumes?.project ?? legacyProjectNameOf(dirname(path)),
-          variables: Object.keys(own),
-        },
-      };
-      return loadTask({ ...from, access, inputs, network: market.network, token: await market.token() });
-    },
+    rebuildTask: taskRebuilder({ env, memoFolder, inputsAt }),
     indexHosts: () => indexHostsOf(process.env),
     savedOutput: ({ folder }) => (folder === undefined ? undefined : outputOnDisk(join(folder, "output"))),
     earlierLogs: async (run, { links }, signal, onMissing) =>

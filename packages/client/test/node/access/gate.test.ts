@@ -91,8 +91,8 @@ describe("what a project's files ask for", () => {
       origin: { file: join(home, "clone/task.yaml") },
     };
     const market = { network: settings.network, token: async () => settings.token };
-    const { formerTask } = createDiskFiles(env.DEKUPER_STATE, {} as never, env);
-    const reload = async () => formerTask?.(record as never, { market, key: settings.key } as never);
+    const { rebuildTask } = createDiskFiles(env.DEKUPER_STATE, {} as never, env);
+    const reload = async () => rebuildTask?.(record as never, { market, key: settings.key } as never);
     equal((await reload())?.spec.env.A, "1");
     await plan("env: [A]\ninputs: [../data]", { A: "1" });
     await rejects(reload(), REFUSED);

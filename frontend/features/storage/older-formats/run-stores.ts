@@ -7,8 +7,8 @@ import { decodeRun, isUnreadableRecord, newRecord, type RunRecord } from "@dekup
 import type { TrialValues } from "@dekuper/client/internal/tasks";
 import { DekuperError, type EndReason, type ResultStatement, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";
-import { browserStore } from "./browser-store.ts";
-import { readText } from "./kept-text.ts";
+import { browserStore } from "../browser-store.ts";
+import { readText } from "../kept-text.ts";
 
 /** The order that Dekuper 0.2.0 stored when the user clicked Run. */
 interface LegacyOrder {
@@ -112,6 +112,7 @@ async function recordOfRun(run: Run, order: LegacyOrder | undefined): Promise<Ru
     : { kind: "unknown", words: "", at: 0 };
   return newRecord({
     id: taskId,
+    budget: run.budget === undefined ? undefined : { amount: `${run.budget}` },
     consumer,
     name: spec.name,
     createdAt: lease.orderBefore * 1000,

@@ -1,5 +1,5 @@
 /**
- * Allowances in the format of release 0.3.0, which markets without AllowanceRegistry still use. Nothing here may change.
+ * The allowances of markets without AllowanceRegistry, and all that release 0.3.0 made. Nothing here may change.
  *
  * The data is stored in the payment token, as append-only lists. Each list is owned by a derived key. Entry n is the amount
  * that this key has approved for the address n + 1, and is written with a permit (ERC-2612), so the key's permit nonce is
@@ -16,13 +16,13 @@ import {
   voucherOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToBigInt, numberToBytes, numberToHex } from "viem";
-import { failedTo } from "../chain/errors.ts";
-import type { Market } from "../chain/market.ts";
-import { signPermitAs } from "../chain/permit.ts";
-import { send, senderOf } from "../chain/send.ts";
-import type { SpendingKey } from "../model/keys.ts";
-import { addressOf, type Signer } from "../transport/signer.ts";
-import { prepareKey } from "./allowance-gas.ts";
+import { failedTo } from "../../chain/errors.ts";
+import type { Market } from "../../chain/market.ts";
+import { signPermitAs } from "../../chain/permit.ts";
+import { send, senderOf } from "../../chain/send.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { addressOf, type Signer } from "../../transport/signer.ts";
+import { prepareKey } from "../allowance-gas.ts";
 import {
   decryptName,
   deriveKey,
@@ -31,9 +31,9 @@ import {
   masked,
   type RootSecret,
   WORD_BYTES,
-} from "./allowance-keys.ts";
-import type { Ledger, LedgerEntry, Parent, Slot } from "./allowance-ledger.ts";
-import { registryOf } from "./allowance-registry.ts";
+} from "../allowance-keys.ts";
+import type { Ledger, LedgerEntry, Parent, Slot } from "../allowance-ledger.ts";
+import { registryOf } from "../allowance-registry.ts";
 
 export const allowanceKeyOf = (root: RootSecret, position: number): SpendingKey =>
   deriveKey(root, `key ${position}`);

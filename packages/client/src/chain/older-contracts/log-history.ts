@@ -1,20 +1,20 @@
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual, zeroHash } from "viem";
-import { failedTo } from "./errors.ts";
-import { accountTopic, decodeEvents, isLeaseEvent, type LeaseEvent, type TaskCreated } from "./events.ts";
-import { readHead } from "./head.ts";
-import type { History } from "./history.ts";
-import { type LeaseState, readLease, readTask } from "./leases.ts";
-import type { LogCache, LogQuery, ScanOptions } from "./log-cache.ts";
-import type { ChainAccess } from "./logs.ts";
+import { failedTo } from "../errors.ts";
+import { accountTopic, decodeEvents, isLeaseEvent, type LeaseEvent, type TaskCreated } from "../events.ts";
+import { readHead } from "../head.ts";
+import type { History } from "../history.ts";
+import { type LeaseState, readLease, readTask } from "../leases.ts";
+import type { LogCache, LogQuery, ScanOptions } from "../log-cache.ts";
+import type { ChainAccess } from "../logs.ts";
 import {
   endedLeaseFields,
   type LeaseSummary,
   openLeaseFields,
   type RunSummary,
   summarizeLeases,
-} from "./runs.ts";
-import { makeStatement, type Period, type Statement } from "./statement.ts";
+} from "../runs.ts";
+import { makeStatement, type Period, type Statement } from "../statement.ts";
 
 /**
  * Rebuilds history from event logs, for the contracts of release 0.1.0, which delete ended leases. The first read has to

@@ -1,7 +1,7 @@
 /** A checkpoint fits only the rows that made it, so a run that release 0.5.0 began resumes with the rows that it read. */
-import type { CommandContext } from "../../../context/context.ts";
-import { checkDataAt } from "./data-on-disk.ts";
-import type { TuneFlags } from "./flags.ts";
+import type { CommandContext } from "../../../../context/context.ts";
+import { checkDataAt } from "../data-on-disk.ts";
+import type { TuneFlags } from "../flags.ts";
 
 /** Returns the flags that give the rows of the run with these variables, where the defaults would give others. */
 export async function formerReadingOf(

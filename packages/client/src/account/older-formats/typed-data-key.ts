@@ -2,9 +2,9 @@
 import { DekuperError, type Deployment, demoDollarAbi, domainOf, paymentEscrowAbi } from "@dekuper/protocol";
 import { type Address, hashTypedData } from "viem";
 import { getBalance, getTransactionCount, readContract } from "viem/actions";
-import type { MarketWallet } from "../chain/network-client.ts";
-import type { SpendingKey } from "../model/keys.ts";
-import { deriveSignatureKey, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
+import type { MarketWallet } from "../../chain/network-client.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { deriveSignatureKey, isKeyOfEmptySignature, type SignatureKey } from "../signature-key.ts";
 
 /**
  * Derives the spending key of an account that was created with release 0.1.0. New accounts use `signIn`.

@@ -1,10 +1,10 @@
 import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { stringify } from "yaml";
-import { browserStore } from "../storage/browser-store.ts";
-import { readStoredRecord } from "../storage/kept-record.ts";
-import { type Draft, newDraft } from "./draft.ts";
-import { formatGpuField } from "./edit.ts";
-import { withSecretsExtracted } from "./secrets.ts";
+import { browserStore } from "../../storage/browser-store.ts";
+import { readStoredRecord } from "../../storage/kept-record.ts";
+import { type Draft, newDraft } from "../draft.ts";
+import { formatGpuField } from "../edit.ts";
+import { withSecretsExtracted } from "../secrets.ts";
 
 /** A draft saved by Dekuper 0.1.0, with the raw form values for each template. It is never modified, so it needs no backup. */
 interface LegacyDraft {

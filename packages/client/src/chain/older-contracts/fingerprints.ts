@@ -1,4 +1,4 @@
-import type { KnownRevision } from "./fingerprint.ts";
+import type { KnownRevision } from "../fingerprint.ts";
 
 /** The contracts of earlier releases. Before released contracts change, their `currentRevision` is copied here. */
 export const releasedRevisions: readonly KnownRevision[] = [
