@@ -2,8 +2,8 @@ import { type Deployment, tryParseJson } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { type Address, type Hex, isAddress } from "viem";
-import { readLegacyWallets } from "../key/older-formats/wallet-accounts.ts";
 import { useKey } from "../key/key-provider.tsx";
+import { readLegacyWallets } from "../key/older-formats/wallet-accounts.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { readText } from "../storage/kept-text.ts";
 

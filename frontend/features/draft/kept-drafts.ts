@@ -11,9 +11,9 @@ import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/ke
 import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
 import { type Draft, type DraftSource, newDraft, sourceOf } from "./draft.ts";
 import { isStart, STARTS } from "./examples.ts";
+import { readLegacyDrafts } from "./older-formats/form-drafts.ts";
 import { withPreselectionKnown } from "./preselection.ts";
 import { withoutCheckedData } from "./recipe.ts";
-import { readLegacyDrafts } from "./older-formats/form-drafts.ts";
 import { withoutSecrets, withSecretsExtracted } from "./secrets.ts";
 
 /**

@@ -6,7 +6,7 @@
 import { spendingKeyOf } from "@dekuper/client/internal/account";
 import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
-import { type Address, type Hex, isAddress, isHex, size } from "viem";
+import { type Hex, isAddress, isHex, size } from "viem";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";
 import { readText, storageKeysStartingWith } from "../storage/kept-text.ts";
 

@@ -101,7 +101,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
       const shown = await page.getByText(/^At most .* for 3 runs$/).innerText();
       await clickRun(page); // a higher price would open a dialog
       await until("all orders", async () => (await orders()).length === 3);
-      const budgets = (await storedText(page)).matchAll(/"terms":\s*\{[^}]*"budget":\s*"(\d+)"/g);
+      const budgets = (await storedText(page)).matchAll(/"budget":\s*\{\s*"amount":\s*"(\d+)"/g);
       const total = budgets.reduce((sum, [, budget = ""]) => sum + BigInt(budget), 0n);
       assert.equal(shown, `At most ${formatCost(total, market.session.token)} for 3 runs`);
     }),

@@ -36,9 +36,9 @@ import {
   type TaskState,
 } from "./leases.ts";
 import { LogCache, type LogStore, type ScanOptions } from "./log-cache.ts";
-import { LogHistory } from "./older-contracts/log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
+import { LogHistory } from "./older-contracts/log-history.ts";
 import { type PaymentOptions, type PaymentStore, Payments, type SentPayment } from "./payments.ts";
 import { untilPendingMined } from "./pending.ts";
 import { requireReceiver } from "./receiver.ts";

@@ -3,7 +3,6 @@
  * to do about it. This module decides when a failure becomes a condition, and words it.
  */
 
-import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import {
   type ErrorCode,
   formatSeconds,
@@ -13,6 +12,7 @@ import {
   plainText,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import type { StoredError } from "./stored-error.ts";
 import { partsToStore, restoredParts } from "./stored-message.ts";
 import type { TrustVerdict } from "./trust.ts";

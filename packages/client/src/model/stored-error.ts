@@ -1,6 +1,6 @@
-import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import type { Message } from "@dekuper/protocol";
 import { DekuperError, type ErrorCode, isDekuperError } from "@dekuper/protocol";
+import { parsePlainAdvice } from "./older-formats/plain-advice.ts";
 import { partsToStore, restoredParts } from "./stored-message.ts";
 
 /** A `DekuperError` as JSON. */

@@ -1,11 +1,5 @@
 /** Keeps a message's structure in records, beside its text. */
-import {
-  type Mention,
-  type Message,
-  type OptionName,
-  plainText,
-  type SettingName,
-} from "@dekuper/protocol";
+import { type Mention, type Message, type OptionName, plainText, type SettingName } from "@dekuper/protocol";
 
 export const COMMAND_OR_FLAG = /(^|[\s`(])--[a-z]|`dekuper /;
 

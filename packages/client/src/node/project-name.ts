@@ -3,15 +3,16 @@
  * so its name is derived from the repository and remembered across moves and changes of remote. A repository with
  * volumes keeps its project when it gets a new remote. Without a remote, a copy or a move to another disk is a new project.
  */
-import { folderProjectOf } from "./older-formats/folder-project.ts";
+
 import { existsSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { TaskWarning } from "@dekuper/protocol";
 import { inTaskFile, type Message, msg, taskWarning } from "@dekuper/protocol";
 import { surveyVolumes, type VolumeSearch } from "../data/volumes/list.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import { projectOfVolumes, type VolumeName } from "../model/volume-keys.ts";
 import type { RunRecord } from "../run/record.ts";
+import { folderProjectOf } from "./older-formats/folder-project.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { isSameRepository, labelOf, nameOfRepository, type Repository, repositoryOf } from "./repository.ts";
 

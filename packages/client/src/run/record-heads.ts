@@ -1,8 +1,8 @@
 /** Selects records by their short summaries, called heads, so that queries stay fast as an account's history grows. */
 import type { Hex } from "viem";
 import type { RecordStore } from "./host.ts";
-import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
+import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 
 /** Picks the records to read, given their summaries sorted newest first. */
 export type RecordSelector = (heads: readonly RecordHead[]) => readonly RecordHead[];

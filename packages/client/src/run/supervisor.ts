@@ -24,6 +24,7 @@ import type { Delivery, ReleaseLock } from "./host.ts";
 import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
 import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
+import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { PausedSearches } from "./paused-searches.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
 import {
@@ -44,7 +45,6 @@ import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
-import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { awaitTrialSlot } from "./trial-limit.ts";
 import { waitingActivity } from "./waiting.ts";
 

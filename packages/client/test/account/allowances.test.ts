@@ -5,7 +5,11 @@ import { bytesToHex, type Hex, numberToHex } from "viem";
 import { defaultGasOf } from "../../src/account/allowance-gas.ts";
 import { deriveRootSecret, encryptName, masked } from "../../src/account/allowance-keys.ts";
 import { registeredKeyOf } from "../../src/account/allowance-registry.ts";
-import { allowanceKeyOf, closingKeyOf, listKeyOf } from "../../src/account/older-contracts/token-allowances.ts";
+import {
+  allowanceKeyOf,
+  closingKeyOf,
+  listKeyOf,
+} from "../../src/account/older-contracts/token-allowances.ts";
 import type { RunSummary } from "../../src/chain/runs.ts";
 import { spendingKeyOf } from "../../src/model/keys.ts";
 import { findRunByNameOrId } from "../../src/run/find-run.ts";

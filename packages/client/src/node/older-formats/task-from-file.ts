@@ -16,22 +16,22 @@ interface Machine {
 
 export function taskRebuilder({ env, memoFolder, inputsAt }: Machine): NonNullable<HostFiles["rebuildTask"]> {
   return async ({ run, origin: { file: path } }, runs, signal) => {
-      if (run === undefined || path === undefined) return undefined;
-      const { market, key } = runs;
-      const { salt, duration, env: own } = run.spec;
-      // The run keeps its own variables and time limit, which this process may not have been given.
-      const read = await readTaskFile(path, { duration: `${duration}s` });
-      const project = run.leases[0]?.volumes?.project ?? read.project ?? folderProjectOf(dirname(path));
-      const file = { ...read, project };
-      const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
-      const inputs = await readInputsCopy(inputsAt(run.taskId));
-      // The run has these already. Anything else that the file asks for by now needs a grant.
-      const access = {
-        typed: {
-          project: run.leases[0]?.volumes?.project ?? folderProjectOf(dirname(path)),
-          variables: Object.keys(own),
-        },
-      };
-      return loadTask({ ...from, access, inputs, network: market.network, token: await market.token() });
+    if (run === undefined || path === undefined) return undefined;
+    const { market, key } = runs;
+    const { salt, duration, env: own } = run.spec;
+    // The run keeps its own variables and time limit, which this process may not have been given.
+    const read = await readTaskFile(path, { duration: `${duration}s` });
+    const project = run.leases[0]?.volumes?.project ?? read.project ?? folderProjectOf(dirname(path));
+    const file = { ...read, project };
+    const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
+    const inputs = await readInputsCopy(inputsAt(run.taskId));
+    // The run has these already. Anything else that the file asks for by now needs a grant.
+    const access = {
+      typed: {
+        project: run.leases[0]?.volumes?.project ?? folderProjectOf(dirname(path)),
+        variables: Object.keys(own),
+      },
     };
+    return loadTask({ ...from, access, inputs, network: market.network, token: await market.token() });
+  };
 }

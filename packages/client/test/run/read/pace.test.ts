@@ -19,7 +19,7 @@ const reporting = (change: Partial<AttemptTime["pace"]>) => [
   statusWith({ ...first, pace: { ...measured, ...change } }),
 ];
 const recordWith = (budget: bigint, more = {}) =>
-  ({ run: { budget }, wishes: [], ...more }) as unknown as RunRecord;
+  ({ budget: { amount: `${budget}` }, wishes: [], ...more }) as unknown as RunRecord;
 
 type Inputs = Parameters<typeof paceOf>[0];
 function forecast(change: Partial<Inputs["run"]> = {}, statuses: Inputs["statuses"] = [statusWith(first)]) {
