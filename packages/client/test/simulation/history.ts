@@ -14,7 +14,7 @@ import { User } from "./user.ts";
 import { short, World } from "./world.ts";
 
 /** The last two are too dear for the default budget of a run that has just begun at the first. */
-const RATES = [2_000_000n, 2_400_000n, 4_200_000n, 4_500_000n];
+const RATES = [2_000_000n, 2_400_000n, 7_200_000n, 7_500_000n];
 /** Once nothing goes wrong any more, a stop has this long to end the pay, and all runs to end. In seconds. */
 const STOP_SECONDS = 300;
 const END_SECONDS = 3_600;
