@@ -15,7 +15,7 @@ import { saveImportedDraft } from "../draft/kept-drafts.ts";
 import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { usePaymentToken } from "../market/market-queries.ts";
-import { recordIdOfOrder } from "../storage/released-records.ts";
+import { recordIdOfOrder } from "../storage/older-formats/run-stores.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { legacyEndReasonOf } from "../storage/released-records.ts";
+import { legacyEndReasonOf } from "../storage/older-formats/run-stores.ts";
 import { entryOf, persistEntry, updateEntryInMemory } from "../watch/entries.ts";
 import { loadRunNote, summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";

@@ -17,7 +17,7 @@ import { isDekuperError, type Message, MIN_PRIVATE_WORK_BYTES, type RunStatus } 
 import type { Hex } from "viem";
 import { wordForApp } from "../../ui/describe-error.ts";
 import { pause } from "../../ui/pause.ts";
-import { legacyEndReasonOf } from "../storage/released-records.ts";
+import { legacyEndReasonOf } from "../storage/older-formats/run-stores.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { collectMetrics, withMissingMetrics } from "./figures.ts";

@@ -14,7 +14,7 @@ import { variableNamesOf } from "../../../task/typed-task.ts";
 import { run } from "../run.ts";
 import { eject } from "./eject.ts";
 import { formatTuneCommand, parametersIn, recipeFlagsOf, type TuneFlags } from "./flags.ts";
-import { formerReadingOf } from "./former-reading.ts";
+import { formerReadingOf } from "./older-formats/former-reading.ts";
 import { prepareRecipe, requireGoodData } from "./prepare.ts";
 import { dataFields } from "./preview.ts";
 import { clearStagingFolders, createStagingFolder } from "./staging.ts";

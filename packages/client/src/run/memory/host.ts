@@ -47,7 +47,7 @@ export const filesFromSources = (copiesOf: (id: Hex) => RunCopies, sources: Task
   saveInputs: async () => undefined,
   dropInputs: async () => undefined,
   loadInputs: (record) => sources.inputsOf(localRunOf(record)),
-  formerTask: (record, _, signal) => sources.taskOf(localRunOf(record), record.consumer, signal),
+  rebuildTask: (record, _, signal) => sources.taskOf(localRunOf(record), record.consumer, signal),
 });
 
 export function memoryHost(): Host {
