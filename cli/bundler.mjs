@@ -43,10 +43,15 @@ const OPTIONS = {
  */
 export async function writeBundle(folder, included) {
   const outdir = join(folder, "dist", "bundle");
-  const plugins = [excluding(OPTIONAL.filter((entry) => !included.includes(entry))), oneZod, sourceUrls];
+  const plugins = [
+    excluding(OPTIONAL.filter((entry) => !included.includes(entry))),
+    oneZod,
+    lazyFunctions,
+    sourceUrls,
+  ];
   const { metafile } = await build({ ...OPTIONS, outdir, plugins, metafile: true });
   writeFileSync(join(outdir, "consumer-files.json"), JSON.stringify(consumerFiles(metafile)));
-  return Object.keys(metafile.inputs).filter((path) => !path.includes("node_modules/"));
+  return Object.keys(metafile.inputs).filter((path) => !/node_modules\/|^lazy:/.test(path));
 }
 
 /** @type {(entries: readonly string[]) => import("esbuild").Plugin} */
@@ -68,6 +73,20 @@ const oneZod = {
     build.onResolve({ filter: /^zod$/ }, ({ path, kind, importer }) =>
       importer.endsWith(".ts") ? build.resolve(path, { kind, resolveDir }) : undefined,
     );
+  },
+};
+
+/** These packages export one function, and load Unicode's tables, so each is evaluated at its first call. @type {import("esbuild").Plugin} */
+const lazyFunctions = {
+  name: "lazy-functions",
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^(string-width|wrap-ansi)$/ }, ({ path, importer }) =>
+      importer.endsWith(".ts") ? { path, namespace: "lazy" } : undefined,
+    );
+    onLoad({ filter: /./, namespace: "lazy" }, ({ path }) => ({
+      contents: `export default (...args) => require("${path}").default(...args);`,
+      resolveDir: join(root, "cli"),
+    }));
   },
 };
 

@@ -137,7 +137,7 @@ resources: { gpu: H100 or A100 80GB, memory: 64GB, duration: 6h }
 \`\`\`
 
 Commands and variables need no quotes. \`64GB\`, \`64Gi\` and \`64g\` mean the same, and other tools' field names, such as \`gpus\` or \`environment\`, work too.
-Task files and \`.env\` files can be UTF-8 or UTF-16, and up to 1 MiB.
+Task files and \`.env\` files can have up to 1 MiB. Like package lists, they must be UTF-8, or UTF-16 as Windows saves it. Indent YAML with spaces.
 
 ## Fields
 

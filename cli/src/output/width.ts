@@ -1,15 +1,12 @@
 import { stripVTControlCharacters } from "node:util";
+import stringWidth from "string-width";
+import wrapAnsi from "wrap-ansi";
 
-import { eastAsianWidth } from "get-east-asian-width";
-
-const ZERO_WIDTH = /[\p{Mn}\p{Me}\p{Cf}]/u;
-
-/** Counts the terminal columns of a text. Control sequences and accents take none, and East Asian characters take two. */
+/** Counts the terminal columns of a text. Control sequences and accents take none, and East Asian characters and emoji take two. */
 export function displayWidth(text: string): number {
-  let width = 0;
-  for (const character of stripVTControlCharacters(text))
-    if (!ZERO_WIDTH.test(character)) width += eastAsianWidth(character.codePointAt(0) ?? 0);
-  return width;
+  const plain = stripVTControlCharacters(text);
+  // The bundle loads the library at its first call, which takes about 25 ms.
+  return /^[ -~]*$/.test(plain) ? plain.length : stringWidth(plain);
 }
 
 export function padEnd(text: string, width: number): string {
@@ -20,16 +17,13 @@ export function padStart(text: string, width: number): string {
   return " ".repeat(Math.max(0, width - displayWidth(text))) + text;
 }
 
-/** Word-wraps a single line to a width of `room` columns. */
+/** Word-wraps a single line to a width of `room` columns. Each row keeps the line's indentation, and a line that fits is unchanged. */
 export function wrapLine(text: string, room: number): string[] {
-  const lines: string[] = [];
-  for (const word of text.split(" ")) {
-    const line = lines.at(-1);
-    if (line !== undefined && displayWidth(line) + 1 + displayWidth(word) <= room)
-      lines[lines.length - 1] = `${line} ${word}`;
-    else lines.push(word);
-  }
-  return lines;
+  if (room === Number.POSITIVE_INFINITY || displayWidth(text) <= room) return [text];
+  const indent = /^ */.exec(text)?.[0] ?? "";
+  return wrapAnsi(text, room - indent.length)
+    .split("\n")
+    .map((row) => indent + row);
 }
 
 /** Splits text at its newlines, and word-wraps each line to `room` columns if a width is given. */
