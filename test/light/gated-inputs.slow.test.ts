@@ -112,7 +112,9 @@ describe("gated Hugging Face inputs", () => {
     const { loggedOut: user } = await aConsumer();
     user.write({ ".env": `HF_TOKEN=${hub.token}\n` });
     const fields = { inputs, envFile: ".env", providers: 2, workers: 2 };
-    assert.match(await user.run("run", user.task("spread", CHECK, fields)), checked());
+    // A command that names the variable gets it.
+    const command = CHECK.replace(/\$\{#HF_TOKEN\}/, "$(env | grep -c =hf_)");
+    assert.match(await user.run("run", user.task("spread", command, fields)), checked());
     assert.deepEqual([downloads(), hasNodeUsedToken()], [2, false]);
   });
 

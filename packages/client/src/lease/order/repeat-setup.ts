@@ -15,7 +15,7 @@ const hasOwnLines = (setup: string): boolean =>
 /**
  * Checks whether `setup` must run again on a kept machine, because a file that it mentions or installs has changed.
  * If not, the pod's agent decides by what it has observed: see agent/internal/setupinputs. Names remain the only evidence
- * for very large uploads, and for files that a setup looks up without opening them.
+ * for files that a setup looks up without opening them.
  */
 export function mustRepeatSetup(before: Pick<Run, "inputs">, next: Pick<Run, "inputs" | "spec">): boolean {
   const setup = withoutInstaller(next.spec.setup);
