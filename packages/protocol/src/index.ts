@@ -447,13 +447,6 @@ export {
 } from "./wire/channels.ts";
 export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
-export {
-  FEATURES,
-  type Feature,
-  featureWords,
-  lacksFeatures,
-  missingFeatures,
-} from "./wire/features.ts";
 export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
 export { keepGossiping } from "./wire/gossip-streams.ts";
 export {

@@ -9,8 +9,8 @@ import type { Digest } from "../base/digest.ts";
 import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
 import { requireName } from "../sealed/task-key.ts";
+import { requireKnownNeeds } from "../task/needs.ts";
 import { type AnswerOf, answerBytesOf, type ChannelKind, channels, type RequestOf } from "./channels.ts";
-import { FEATURES, featuresNeededBy, lacksFeatures, missingFeatures } from "./features.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
 /** Maximum size of one frame of a log, in bytes. */
@@ -35,11 +35,10 @@ export function decodeRequest<Kind extends ChannelKind>(kind: Kind, bytes: Uint8
 
 /**
  * Validates an already parsed request. Throws `MESSAGE_INVALID` with the invalid field, or `VERSION_UNSUPPORTED` if the
- * task needs a feature that this Dekuper version lacks.
+ * task has needs that this release does not know.
  */
 export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknown): RequestOf<Kind> {
-  const missing = missingFeatures(featuresNeededBy(value), FEATURES);
-  if (missing.length > 0) throw lacksFeatures("node", missing);
+  requireKnownNeeds((value as { envelope?: unknown } | null)?.envelope);
   const parsed = channels[kind].request.safeParse(value);
   if (parsed.success) return parsed.data as RequestOf<Kind>;
   const issue = parsed.error.issues[0];

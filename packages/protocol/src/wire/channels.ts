@@ -18,7 +18,6 @@ import { destinationSchema, destinationsSchema, MAX_DESTINATIONS } from "../task
 import { encryptedNoteSchema } from "../task/note.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
 import { envelopeSchema } from "../task/spec.ts";
-import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { historyChannels } from "./history.ts";
 import { hubLinksSchema, MAX_HUB_LINKS_BYTES, wantedHubLinksSchema } from "./hub-links.ts";
@@ -150,8 +149,6 @@ export const channels = {
         hasImage: z.boolean(),
         /** How the node connects to other providers. If unset, it does not join multi-provider runs. */
         links: linksOfferSchema.optional(),
-        /** The protocol features that the node supports. */
-        features: featuresSchema.optional(),
         /** How much of the requested `volumes` the node already stores, in encrypted bytes. */
         keptBytes: nonNegativeIntSchema.optional(),
         /** How long the node retains a volume after its last use, in seconds. */
@@ -205,11 +202,6 @@ export const channels = {
         wantsHubLinks: wantedHubLinksSchema.optional(),
         /** True if the node has none of the order's data. The client must then upload it, even if it has done so before. */
         lacksData: z.boolean().optional(),
-        /**
-         * The features that both the node and the agents in this order's pods support. Unset until the agents have
-         * reported theirs.
-         */
-        features: featuresSchema.optional(),
         ratePerHour: uint(96),
       }),
       refusedResponseSchema,

@@ -78,8 +78,8 @@ describe("a message of a newer release", () => {
     });
   });
 
-  it("is declined if its task needs an unknown feature, even if the rest cannot be read", () => {
-    const request = canonicalJson({ envelope: { needs: ["restore", "photonics"], resources: "many" } });
+  it("is declined if its task has an unknown need, even if the rest cannot be read", () => {
+    const request = canonicalJson({ envelope: { needs: ["photonics"], resources: "many" } });
     for (const kind of ["offer", "prepare"] as const)
       assert.throws(() => decodeRequest(kind, request), {
         code: "VERSION_UNSUPPORTED",
