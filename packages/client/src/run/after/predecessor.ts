@@ -61,7 +61,7 @@ export function pickPredecessor(
 
 /** What a task's `after` means: one run, or the members of a group. */
 export interface Predecessors {
-  /** For a group, a digest of its members' ids. No run has it, so an earlier release fails instead of taking only one member. */
+  /** For a group, a digest of its members' ids. */
   readonly id: Hex;
   readonly runs: readonly RunOverview[];
   readonly isGroup: boolean;

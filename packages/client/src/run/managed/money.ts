@@ -14,7 +14,7 @@ import type { RecordAccess } from "./catch-up.ts";
 import { isManagedName, launchLockOf } from "./control.ts";
 import { sponsored } from "./gas.ts";
 
-/** How long an unfinished run's allowance stays open, for a resume that reuses it: see `isPrivate`. Release 0.4.0 always does. */
+/** How long an unfinished run's allowance stays open, for a resume that reuses it: see `isPrivate`. */
 const ALLOWANCE_RETENTION_SECONDS = 30 * 86_400;
 
 /** The parts of the account that managed runs need. */

@@ -1,7 +1,6 @@
 /** Forecasts a run's end and cost from the pace that its provider measured. Nothing verifies that report, or acts on it. */
 
 import {
-  type AttemptTime,
   costOf,
   formatCost,
   formatSeconds,
@@ -68,8 +67,6 @@ const OVERDUE = { factor: 2, seconds: 60 } as const;
 const EXTENSION_MARGIN = { share: 1 / 3, seconds: 120 } as const;
 /** Scripts that run until they are stopped often print a huge total. */
 const MAX_FORECAST_SECONDS = 2 * 365 * 86_400;
-/** `AttemptSteps` has whole seconds and includes the warm-up, so it needs this long to give a pace. */
-const MIN_AVERAGED_SECONDS = 60;
 
 /**
  * Returns a run's pace, or undefined while it is unknown. `statuses` is indexed by site, and `now` is a Unix time. Only the
@@ -84,7 +81,7 @@ export function paceOf(from: {
   const reports = statuses.flatMap((status) => {
     // Until its next run starts, a kept machine still lists the previous run's attempts.
     const attempt = status?.attempt === 0 ? undefined : status?.attempts?.at(-1);
-    const measured = attempt?.pace ?? averagePaceOf(attempt);
+    const measured = attempt?.pace;
     const isRunning = status?.phase === "running" && status.pause === undefined && attempt?.to === undefined;
     return measured ? { ...measured, isRunning } : [];
   });
@@ -114,14 +111,6 @@ export function paceOf(from: {
   };
   const overrun = overrunOf(run, pace, forecast, statuses);
   return isPerEpoch ? { ...pace, unknownEnd: "per-epoch", overrun } : { ...pace, ...forecast, overrun };
-}
-
-/** Daemons up to release 0.4.0 report only an attempt's first and last step. */
-function averagePaceOf(attempt: AttemptTime | undefined): AttemptTime["pace"] {
-  const { first = 0, last = 0, firstAt = 0, lastAt = 0 } = attempt?.steps ?? {};
-  const seconds = lastAt - firstAt;
-  if (last <= first || seconds < MIN_AVERAGED_SECONDS) return undefined;
-  return { step: last, at: lastAt, secondsPerStep: seconds / (last - first), longestGap: seconds };
 }
 
 function overrunOf(

@@ -107,11 +107,3 @@ it("takes the report of whichever provider knows most", () => {
     36_000,
   );
 });
-
-it("averages the steps that an older daemon reports", () => {
-  const steps = { first: 0, firstAt: NOW - 300, last: 100, lastAt: NOW, stalled: 0 };
-  assert.partialDeepStrictEqual(forecast({}, [statusWith({ attempt: 1, from: 0, steps })]), {
-    secondsPerStep: 3,
-    unknownEnd: "no-total",
-  });
-});
