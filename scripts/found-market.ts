@@ -12,9 +12,9 @@ import {
   ownRpcUrls,
   rpcTransport,
   rpcWordsOf,
+  shellQuote,
 } from "@dekuper/protocol";
 import { BaseError, createPublicClient, encodeAbiParameters } from "viem";
-import { shellQuote } from "../cli/src/base/invocation.ts";
 import { printMarket } from "../cli/src/commands/market/join.ts";
 import { keyFromFlagOrEnv } from "../cli/src/context/keys.ts";
 import { readNetworkFile } from "../cli/src/context/network-file.ts";

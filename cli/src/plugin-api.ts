@@ -2,7 +2,6 @@
 
 export { parseFlagValue, readAddress } from "./base/arguments.ts";
 export { configFolder, runsFolder, stateFolder } from "./base/folders.ts";
-export { shellQuote } from "./base/invocation.ts";
 export { writePrivateFile } from "./base/private-files.ts";
 export { type DetachedProcess, isAlive, startDetached } from "./base/processes.ts";
 export { giveCredits, type IssueOptions } from "./commands/market/give-credits.ts";

@@ -1,8 +1,9 @@
 /** A local market on a desktop with systemd, cgroup v2, AppArmor, swap, ufw and Docker. */
+
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { Lan } from "../lab/lan.ts";

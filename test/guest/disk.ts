@@ -1,4 +1,5 @@
 /** Writes a guest's disk: Debian, this clone in /opt/dekuper, Node, Go, and the parts of root's cache that spare it all builds. */
+
 import { execFileSync } from "node:child_process";
 import {
   existsSync,
@@ -11,7 +12,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { defaultCacheDir, prepareCluster, type TaskImageName } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { findExecutable, runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ROUTER } from "../lab/lan.ts";

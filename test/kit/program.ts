@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { join } from "node:path";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { until } from "./until.ts";
 
 export type Env = Readonly<Record<string, string>>;

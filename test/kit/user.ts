@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { approveTask } from "./consent.ts";
 import { type Env, Program, type ProgramOptions } from "./program.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { root } from "../lib/run-suite.ts";
 
 /** Returns a shell line that calls a function of the embedded Kubernetes, and then prints "done". */

@@ -1,4 +1,5 @@
 /** The embedded Kubernetes as a workstation runs it, on a machine with systemd-resolved, Docker's forwarding and a firewall. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -7,7 +8,7 @@ import { totalmem } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { workingCluster } from "../../lab/src/workstation/cluster.ts";
 import { diskOf } from "../../lab/src/workstation/machine.ts";
 import { KUBELET_SYSCTLS } from "../../packages/kubernetes/src/control-plane/sysctls.ts";

@@ -5,7 +5,7 @@ import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } fro
 import { join } from "node:path";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { launchBrowser, looksRight, newProfile } from "../../frontend/test/browser.ts";
 import { logs } from "../../frontend/test/form-page.ts";
 import { orderRun } from "../../frontend/test/task-path.ts";

@@ -1,11 +1,12 @@
 /** The life of a workstation with two cards on the stand-in driver: from a refused join, through a reboot, to its owner's cluster. */
+
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import { shellQuote } from "@dekuper/protocol";
 import { lockHolder } from "@dekuper/protocol/host";
-import { shellQuote } from "../../cli/src/base/invocation.ts";
 import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { parseUnit } from "../../lab/src/service/unit.ts";
 import { registryOf } from "../../lab/src/workstation/cluster.ts";

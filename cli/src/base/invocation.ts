@@ -1,3 +1,5 @@
+import { shellQuote } from "@dekuper/protocol";
+
 /** How the user started this command, so that suggested commands work as printed. */
 export interface Invocation {
   /** What the user types to start the CLI, such as `dekuper` or `npx dekuper`. */
@@ -24,9 +26,4 @@ function detectCommandPrefix({
 }: NodeJS.ProcessEnv): string {
   if (command === "exec") return "npx dekuper";
   return script === undefined ? "dekuper" : "npm run -s dekuper --";
-}
-
-/** Quotes text as one shell argument, unless it is safe without quotes. */
-export function shellQuote(text: string): string {
-  return /^(?![~=])[\w@%+=:,./~-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,7 +1,8 @@
 /** Guesses what a user meant by a command line with an unknown command or option. */
+
 import { secretsIn } from "@dekuper/client/internal/tasks";
+import { shellQuote } from "@dekuper/protocol";
 import type { Command } from "commander";
-import { shellQuote } from "../base/invocation.ts";
 import { referToSecrets, type Shell, secretOfEnvFlag } from "../task/secret-references.ts";
 
 /** Returns the hint for Commander's error `message`: the corrected line if there is one, or else where to find help. */

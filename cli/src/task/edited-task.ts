@@ -3,8 +3,7 @@ import { basename, dirname, relative, resolve, sep } from "node:path";
 import { projectFiles } from "@dekuper/client/node";
 import { interpreterPrefixFor, quotedArgument, splitAtArguments } from "@dekuper/project/command";
 import { gitIgnoredInputWarnings, resolveCommandPaths } from "@dekuper/project/paths";
-import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
-import { shellQuote } from "../base/invocation.ts";
+import { DekuperError, isListOfLines, shellQuote, type TaskFile } from "@dekuper/protocol";
 
 /** Matches the interpreter that `interpreterPrefixFor` puts at the start of a task file's command. */
 const INTERPRETER_PREFIX = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;

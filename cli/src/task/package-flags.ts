@@ -4,8 +4,7 @@ import { spawnSync } from "node:child_process";
 import { dirname, resolve } from "node:path";
 import { projectFiles } from "@dekuper/client/node";
 import { type SetupAdditions, withSetupAdditions } from "@dekuper/project/packages";
-import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
-import { shellQuote } from "../base/invocation.ts";
+import { DekuperError, isRemote, shellQuote, type TaskFile } from "@dekuper/protocol";
 import { containsPath, relativePosixPath } from "./edited-task.ts";
 
 const PACKAGE_FLAGS = ["with", "extra", "apt", "setup"] as const;

@@ -1,5 +1,5 @@
+import { shellQuote } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
 import { providerLookupOf, resolveProvider } from "../context/provider-lookup.ts";
 

@@ -11,7 +11,7 @@ import {
   secretsIn,
   trialsOf,
 } from "@dekuper/client/internal/tasks";
-import { isVariableName, RESERVED_ENV, type TaskFile } from "@dekuper/protocol";
+import { isVariableName, RESERVED_ENV, singleQuoted, type TaskFile } from "@dekuper/protocol";
 
 export type Shell = Readonly<Record<string, string | undefined>>;
 
@@ -40,7 +40,7 @@ export function referToSecrets(
   shell: Shell,
 ): { readonly text: string; readonly names: readonly string[] } {
   const chosen: Record<string, string> = {};
-  const forms = new Map(values.map((value) => [value.replaceAll("'", "'\\''"), value]));
+  const forms = new Map(values.map((value) => [singleQuoted(value).slice(1, -1), value]));
   const replaced = replaceValues(text, [...forms.keys()], (form, at) => {
     const value = forms.get(form) ?? form;
     const name = variableFor(value, nameOfSecretIn(text, form) ?? "secret", { ...shell, ...chosen });

@@ -7,11 +7,11 @@ import {
   isRemote,
   mapRoles,
   parseGpu,
+  shellQuote,
   slugify,
   type TaskFile,
   taskFileSchema,
 } from "@dekuper/protocol";
-import { shellQuote } from "../base/invocation.ts";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
 const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after"] as const;

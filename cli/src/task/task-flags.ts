@@ -12,11 +12,11 @@ import {
   mapRoles,
   parseSeconds,
   parseStopSignal,
+  shellQuote,
   type TaskFile,
   withDuration,
 } from "@dekuper/protocol";
 import { parseFlagValue } from "../base/arguments.ts";
-import { shellQuote } from "../base/invocation.ts";
 import type { CommandContext } from "../context/context.ts";
 import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
 import type { ResolvedNodes } from "./provider-flags.ts";

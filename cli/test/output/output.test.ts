@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
 import { DekuperError, toJson } from "@dekuper/protocol";
-import { type Invocation, invocationOf, shellQuote } from "../../src/base/invocation.ts";
+import { type Invocation, invocationOf } from "../../src/base/invocation.ts";
 import { printReport } from "../../src/commands/node/doctor.ts";
 import { describeReachability } from "../../src/commands/node/status.ts";
 import { exitCodeOf, printError, toDekuperError } from "../../src/output/errors.ts";
@@ -206,11 +206,6 @@ describe("progress", () => {
 });
 
 describe("a suggested command", () => {
-  it("is quoted for a shell where it must be", () => {
-    assert.equal(shellQuote("/tmp/a-b_c.yaml"), "/tmp/a-b_c.yaml");
-    assert.equal(shellQuote("it's here"), `'it'\\''s here'`);
-  });
-
   it("is what started this one, with its network and account", () => {
     assert.equal(invocationOf({}, {}).program, "dekuper");
     assert.equal(invocationOf({ npm_command: "exec" }, {}).program, "npx dekuper");

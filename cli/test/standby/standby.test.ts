@@ -1,13 +1,14 @@
 /** The socket between the command and the standby of a kept machine. test/integration/next-run.ts has a real machine. */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
+import { shellQuote } from "@dekuper/protocol";
 import { until } from "../../../oracle/test/until.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { shellQuote } from "../../src/base/invocation.ts";
 import type { StandbyEndpoint } from "../../src/standby/listener.ts";
 
 const program = join(import.meta.dirname, "standby-process.ts");

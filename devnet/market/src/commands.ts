@@ -4,18 +4,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
 import { metricsOnDisk } from "@dekuper/client/node/internal/results";
-import { DekuperError, parseProviders } from "@dekuper/protocol";
+import { DekuperError, parseProviders, shellQuote } from "@dekuper/protocol";
 import { isDappBuilt } from "@dekuper/provision/app";
 import { repositoryRoot } from "@dekuper/provision/checkout";
 import { terminalProgress } from "@dekuper/provision/progress";
 import type { Hex } from "viem";
-import {
-  type CommandContext,
-  type Handler,
-  isAlive,
-  shellQuote,
-  stateFolder,
-} from "../../../cli/src/plugin-api.ts";
+import { type CommandContext, type Handler, isAlive, stateFolder } from "../../../cli/src/plugin-api.ts";
 import { addDapp, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";

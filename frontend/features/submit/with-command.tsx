@@ -1,4 +1,4 @@
-import { shellQuoted } from "@dekuper/project/shell";
+import { shellQuote } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import { downloadZip } from "client-zip";
 import { Button } from "../../ui/button.tsx";
@@ -34,7 +34,7 @@ export function CliInstructions({ draft }: { draft: Draft }) {
       </Button>
       {error !== null && <ErrorNotice error={error} />}
       <p className="muted">Unpack it, and export the secrets in your shell. Then:</p>
-      <Snippet text={["dekuper", "run", TASK_FILE, ...flags].map(shellQuoted).join(" ")} />
+      <Snippet text={["dekuper", "run", TASK_FILE, ...flags].map(shellQuote).join(" ")} />
     </div>
   );
 }

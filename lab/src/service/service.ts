@@ -9,8 +9,8 @@ import { userInfo } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { DekuperError } from "@dekuper/protocol";
-import { configFolder, shellQuote, writePrivateFile } from "../../../cli/src/plugin-api.ts";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
+import { configFolder, writePrivateFile } from "../../../cli/src/plugin-api.ts";
 import { ProcessFile } from "./process-file.ts";
 import { parseUnit, renderUnit, type Scope, type Unit } from "./unit.ts";
 

@@ -1,9 +1,10 @@
 /** What a workstation installs outside its folder: its unit, and a `dekuper` on sudo's PATH. */
+
 import { chmodSync, existsSync, lstatSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 import { SLICE } from "@dekuper/kubernetes";
+import { shellQuote } from "@dekuper/protocol";
 import {
-  shellQuote,
   WORKSTATION_UNIT,
   type WorkstationFiles,
   workstationFiles,

@@ -1,7 +1,6 @@
 import { resolve } from "node:path";
 import { writeKeyFile } from "@dekuper/client/internal/account";
-import { DekuperError } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";
 import type { Handler } from "../../context/handler.ts";
 import { readKey, spendingKeyFile } from "../../context/keys.ts";

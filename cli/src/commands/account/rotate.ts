@@ -1,8 +1,7 @@
 import { createMarket, moveBalance } from "@dekuper/client";
 import { type MovedBalance, newSpendingKey, writeKeyFile } from "@dekuper/client/internal/account";
 import { walletClientOf } from "@dekuper/client/internal/market";
-import { DekuperError } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import { writePrivateFile } from "../../base/private-files.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";

@@ -1,9 +1,8 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Allowance, writeKeyFile } from "@dekuper/client/internal/account";
-import { ADVISED_ORDERS, DekuperError } from "@dekuper/protocol";
+import { ADVISED_ORDERS, DekuperError, shellQuote } from "@dekuper/protocol";
 import { readAmount } from "../../base/arguments.ts";
-import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";
 import type { Handler } from "../../context/handler.ts";
 import { formatAmount, formatMoney } from "../../output/format.ts";

@@ -1,6 +1,5 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import { readAddress } from "../../base/arguments.ts";
-import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { labHandlerLoader } from "../plugins.ts";

@@ -1,8 +1,7 @@
 import { createReadStream, createWriteStream, existsSync, renameSync, rmSync } from "node:fs";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { DekuperError, formatBytes } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { DekuperError, formatBytes, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { plural } from "../../output/format.ts";

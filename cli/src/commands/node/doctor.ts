@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type { DoctorReport } from "@dekuper/node";
-import { shellQuote } from "../../base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { exitCodes } from "../../output/errors.ts";
 import { plural } from "../../output/format.ts";

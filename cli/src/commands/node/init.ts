@@ -1,8 +1,7 @@
 import { join, relative, resolve } from "node:path";
 import type { ClusterCapacity } from "@dekuper/node";
-import { chainName, coinSymbol, DekuperError, decimalPrices } from "@dekuper/protocol";
+import { chainName, coinSymbol, DekuperError, decimalPrices, shellQuote } from "@dekuper/protocol";
 import { readAddress } from "../../base/arguments.ts";
-import { shellQuote } from "../../base/invocation.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { DekuperError, decimalPrices, decodeText, parseGpu } from "@dekuper/protocol";
+import { DekuperError, decimalPrices, decodeText, parseGpu, shellQuote } from "@dekuper/protocol";
 import { parseDocument } from "yaml";
-import { shellQuote } from "../../base/invocation.ts";
 import { writePrivateFile } from "../../base/private-files.ts";
 import type { Handler } from "../../context/handler.ts";
 import { loadDaemon } from "./daemon.ts";

@@ -1,7 +1,6 @@
 import { describeIncidents, formatPathList, type Incident } from "@dekuper/client/internal/runs";
 import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal/tasks";
-import type { Token } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { shellQuote, type Token } from "@dekuper/protocol";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatMetricValue } from "../../output/chart.ts";
 import { describeMetrics, type MetricCurves } from "../../output/figures.ts";

@@ -1,4 +1,4 @@
-import { DekuperError, LOCAL_MARKET, type Network } from "@dekuper/protocol";
+import { DekuperError, LOCAL_MARKET, type Network, singleQuoted } from "@dekuper/protocol";
 
 /** The network file's name for the image with the `dekuper` command. */
 const CLI_IMAGE = "dekuper";
@@ -53,5 +53,3 @@ export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string):
 }
 
 const LOOPBACK = /^(https?:\/\/)(?:127\.0\.0\.1|localhost)(?=[:/]|$)/;
-
-const singleQuoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;

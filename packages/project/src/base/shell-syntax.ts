@@ -57,11 +57,6 @@ export function argumentsOf({ words }: SimpleCommand): readonly Word[] {
   return start < 0 ? [] : words.slice(start);
 }
 
-/** Quotes a word for a shell, unless it needs no quotes. */
-export function shellQuoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
 class Scanner {
   private readonly script: string;
   private readonly commands: SimpleCommand[] = [];

@@ -3,9 +3,9 @@
  * at providers of every release.
  */
 
-import { DekuperError, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, shellQuote, type TaskFile } from "@dekuper/protocol";
 import { sha256, stringToBytes } from "viem";
-import { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";
+import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
 import { APT_SCRIPT } from "./apt-script.ts";
 import { INSTALLER_SOURCE } from "./installer-source.ts";
 
@@ -49,8 +49,8 @@ export function withInstaller(
     ...(CALL.test(setup) ? unpackingLines(setup, image, variables) : []),
     ...(APT_CALL.test(setup)
       ? [
-          `printf %s ${shellQuoted(APT_SCRIPT)} >"$installer/bin/${APT_INSTALLER}"`,
-          `printf %s ${shellQuoted(debianMirror)} >"$installer/mirror"`,
+          `printf %s ${shellQuote(APT_SCRIPT)} >"$installer/bin/${APT_INSTALLER}"`,
+          `printf %s ${shellQuote(debianMirror)} >"$installer/mirror"`,
         ]
       : []),
   ];
@@ -88,7 +88,7 @@ function unpackingLines(setup: string, image: string, variables: readonly string
       : INSTALLER_SOURCE;
   return [
     ': >>"$installer/started"',
-    `python3 -I -c '${UNPACK}' "$installer/program/" ${source} ${shellQuoted(JSON.stringify(task))}`,
+    `python3 -I -c '${UNPACK}' "$installer/program/" ${source} ${shellQuote(JSON.stringify(task))}`,
     `printf '#!/bin/sh\\nexec python3 %s "$@"\\n' "$installer/program" >"$installer/bin/${INSTALLER}"`,
   ];
 }

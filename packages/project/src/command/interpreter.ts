@@ -4,7 +4,7 @@
  * code that finds the best available interpreter inside the pod.
  */
 
-import { shellQuoted } from "../base/shell-syntax.ts";
+import { shellQuote } from "@dekuper/protocol";
 import { needsBash } from "./needs-bash.ts";
 
 /** The program that executes a script. */
@@ -50,11 +50,11 @@ function interpreterCandidates({ program, name, isShell }: Interpreter): string[
 
 /** Returns shell code that starts the first candidate interpreter found in the image. */
 function interpreterInvocation(interpreter: Interpreter): string {
-  const candidates = interpreterCandidates(interpreter).map(shellQuoted);
+  const candidates = interpreterCandidates(interpreter).map(shellQuote);
   const last = candidates.pop();
   const found = [...candidates.map((one) => `command -v ${one}`), `echo ${last}`].join(" || ");
   const program = candidates.length === 0 ? last : `"$(${found})"`;
-  return [program, ...interpreter.options.map(shellQuoted)].join(" ");
+  return [program, ...interpreter.options.map(shellQuote)].join(" ");
 }
 
 /**
@@ -90,7 +90,7 @@ export function scriptSetup(script: string): string {
   const interpreter = interpreterOf(script);
   return interpreter === undefined
     ? script
-    : `set -- ${shellQuoted(script)}\n${wrapperScriptOf(interpreter, true)}`;
+    : `set -- ${shellQuote(script)}\n${wrapperScriptOf(interpreter, true)}`;
 }
 
 /**

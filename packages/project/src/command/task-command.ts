@@ -4,8 +4,16 @@
  * appended arguments would miss the user's program, such as after a pipe, the placeholder is required.
  */
 
-import { DekuperError, isListOfLines, msg, subject, type TaskFile, templates } from "@dekuper/protocol";
-import { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";
+import {
+  DekuperError,
+  isListOfLines,
+  msg,
+  shellQuote,
+  subject,
+  type TaskFile,
+  templates,
+} from "@dekuper/protocol";
+import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
 import { scriptCommand, shebangOf } from "./interpreter.ts";
 
 /** A task's command in its three forms. */
@@ -41,7 +49,7 @@ export function commandOf(file: CommandFields): TaskCommand | undefined {
 export function restartCommandOf(file: CommandFields): readonly string[] | undefined {
   const { onRestart, command = templates[file.template ?? "container"].command } = file;
   if (onRestart === undefined || command === undefined) return undefined;
-  const text = typeof onRestart === "string" ? onRestart.trim() : onRestart.map(shellQuoted).join(" ");
+  const text = typeof onRestart === "string" ? onRestart.trim() : onRestart.map(shellQuote).join(" ");
   const { script, words } = toTaskCommand(command);
   if (script === undefined && typeof onRestart === "string" && /["'\\$]/.test(text))
     throw onRestartError("a list of arguments, as `command` is one");
@@ -63,7 +71,7 @@ export function restartCommandOf(file: CommandFields): readonly string[] | undef
 export function withOverrides(file: TaskFile, words: readonly string[]): TaskFile {
   if (words.length === 0) return file;
   const { translated, command = templates[file.template ?? "container"].command ?? "" } = file;
-  const text = words.map(shellQuoted).join(" ");
+  const text = words.map(shellQuote).join(" ");
   const { script, words: own } = toTaskCommand(command);
   const isPlaced = hasPlaceholder(command, SWEEP_PLACEHOLDER);
   if (!isPlaced && !takesArguments(script, own))
@@ -133,7 +141,7 @@ const onRestartError = (expected: string): DekuperError =>
 function toTaskCommand(command: string | readonly string[]): TaskCommand {
   if (typeof command === "string")
     return { words: scriptCommand(command), text: command.trimEnd(), script: command };
-  if (!isListOfLines(command)) return { words: command, text: command.map(shellQuoted).join(" ") };
+  if (!isListOfLines(command)) return { words: command, text: command.map(shellQuote).join(" ") };
   const script = withExitOnError(command).join("\n");
   return { words: scriptCommand(script), text: command.join("\n"), script };
 }

@@ -1,7 +1,7 @@
 /** Converts command-line arguments to shell text, and locates a script's arguments within such text. */
 
+import { shellQuote } from "@dekuper/protocol";
 import { baseNameOf } from "../base/paths.ts";
-import { shellQuoted } from "../base/shell-syntax.ts";
 
 const SHELL_WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\\;&|<>()])+`;
 /** The words up to an operator, a redirection, a comment or the end of the line. */
@@ -15,11 +15,9 @@ export function quotedArgument(argument: string, variables: readonly string[] = 
   const [whole, ...pieces] = argument.split(/(\$\w+|\$\{\w+\})/);
   const isVariable = (piece: string, at: number): boolean =>
     at % 2 === 0 && variables.includes(piece.replace(/\W/g, ""));
-  if (!pieces.some(isVariable)) return shellQuoted(argument);
-  const rest = pieces.map((piece, at) =>
-    isVariable(piece, at) ? `"${piece}"` : piece && shellQuoted(piece),
-  );
-  return [whole && shellQuoted(whole), ...rest].join("");
+  if (!pieces.some(isVariable)) return shellQuote(argument);
+  const rest = pieces.map((piece, at) => (isVariable(piece, at) ? `"${piece}"` : piece && shellQuote(piece)));
+  return [whole && shellQuote(whole), ...rest].join("");
 }
 
 /**

@@ -4,14 +4,15 @@
  * use `torchrun`. Files are only read through `ProjectFiles`, so it also works in a browser.
  */
 
-import type { TaskWarning } from "@dekuper/protocol";
 import {
   DekuperError,
   parseGpu,
   parseTaskFile,
   parseWorkers,
+  shellQuote,
   suggestResources,
   type TaskFile,
+  type TaskWarning,
 } from "@dekuper/protocol";
 import {
   baseNameOf,
@@ -22,7 +23,6 @@ import {
   relativePathFrom,
 } from "../base/paths.ts";
 import type { ProjectFiles } from "../base/project-files.ts";
-import { shellQuoted } from "../base/shell-syntax.ts";
 import { interpreterPrefixFor } from "../command/interpreter.ts";
 import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
@@ -192,14 +192,14 @@ function startCommandOf(
   const [{ text = "" } = {}] = sources;
   const args = words.slice(1).map((word) => quotedArgument(word, variables));
   const start = (program: string, ...more: string[]): string =>
-    [program, shellQuoted(relativePathFrom(folder, script).replace(/^-/, "./-")), ...more, ...args].join(" ");
+    [program, shellQuote(relativePathFrom(folder, script).replace(/^-/, "./-")), ...more, ...args].join(" ");
   if (launcher !== undefined) return start(launcher);
   if (script.endsWith(".sh")) return start(interpreterPrefixFor(text));
   if (script.endsWith(".ipynb")) {
     // Jupyter starts a notebook in its own folder.
     const own =
-      folderOf(script) === folder ? [] : ["--cwd", shellQuoted(relativePathFrom(folder, folderOf(script)))];
-    return start("papermill", shellQuoted(`/output/${baseNameOf(script)}`), ...own, PAPERMILL_OPTIONS);
+      folderOf(script) === folder ? [] : ["--cwd", shellQuote(relativePathFrom(folder, folderOf(script)))];
+    return start("papermill", shellQuote(`/output/${baseNameOf(script)}`), ...own, PAPERMILL_OPTIONS);
   }
   const pods = parseWorkers(workers).most;
   const processes = pods > 1 ? pods * Math.max(1, gpus) : gpus;
@@ -210,7 +210,7 @@ function startCommandOf(
 }
 
 function prefixWithCd(folder: string, command: string): string {
-  const change = `cd ${shellQuoted(folder.startsWith("-") ? `./${folder}` : folder)}`;
+  const change = `cd ${shellQuote(folder.startsWith("-") ? `./${folder}` : folder)}`;
   return /[\n;&]|\|\|/.test(command.replace(/'[^']*'|"[^"]*"/g, ""))
     ? `${change} || exit\n${command}`
     : `${change} && ${command}`;

@@ -8,13 +8,13 @@ import {
   isVariableName,
   MIN_TRAINING_SIZE,
   SBATCH_COMMAND,
+  shellQuote,
   slugify,
   type TaskFile,
   taskFileSchema,
 } from "@dekuper/protocol";
 import { sha256, stringToBytes } from "viem";
 import { baseNameOf, joinPaths, normalizePath, relativePathFrom } from "../base/paths.ts";
-import { shellQuoted } from "../base/shell-syntax.ts";
 import { interpreterPrefixFor, shebangOf } from "../command/interpreter.ts";
 import { findReachableSources, isShellSource, type ProjectSource } from "../command/script-search.ts";
 import { skippedActivations } from "../slurm/activations.ts";
@@ -85,9 +85,9 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
     ...Object.fromEntries(
       ["gpu-bind", "account", "partition", "qos"].map((name) => [name, values.get(name)]),
     ),
-  }).flatMap(([name, value]) => (value === undefined ? [] : shellQuoted(`--${name}=${value}`)));
+  }).flatMap(([name, value]) => (value === undefined ? [] : shellQuote(`--${name}=${value}`)));
   const submitFolder =
-    start === undefined ? [] : [`SLURM_SUBMIT_DIR=${shellQuoted(joinPaths("/input", folder))}`];
+    start === undefined ? [] : [`SLURM_SUBMIT_DIR=${shellQuote(joinPaths("/input", folder))}`];
   const shell = sources.filter(isShellSource).map(({ text }) => text);
   const python = sources.filter((source) => !isShellSource(source)).map(({ text }) => text);
   const interpreter = interpreterOf(script, path);
@@ -152,7 +152,7 @@ export async function inferSlurmTask(request: SlurmRequest): Promise<SlurmTask> 
       ...inferred.file.inferred,
       hasFile: false,
       warnings,
-      commandText: ["sbatch", ...request.command.map(shellQuoted)].join(" "),
+      commandText: ["sbatch", ...request.command.map(shellQuote)].join(" "),
     },
   };
   return { ...inferred, file, warnings, array };

@@ -4,9 +4,8 @@
  * this works at providers of every release, and a task does the same work from any clone.
  */
 
-import type { SourceFolder, TaskFile, TaskSpec } from "@dekuper/protocol";
+import { type SourceFolder, shellQuote, type TaskFile, type TaskSpec } from "@dekuper/protocol";
 import { baseNameOf, folderOf } from "../base/paths.ts";
-import { shellQuoted } from "../base/shell-syntax.ts";
 import {
   INSTALLER_FOLDER,
   installerArgumentsIn,
@@ -166,7 +165,7 @@ export async function planStandIns(from: {
     ...environmentLines(environments, programs),
     ...(pythonPath.length > 0
       ? [
-          `export PYTHONPATH=${shellQuoted(pythonPath.map(inPod).join(":"))}"\${PYTHONPATH:+:$PYTHONPATH}" # from the user's shell`,
+          `export PYTHONPATH=${shellQuote(pythonPath.map(inPod).join(":"))}"\${PYTHONPATH:+:$PYTHONPATH}" # from the user's shell`,
         ]
       : []),
   ];
@@ -188,10 +187,10 @@ function installersEnvironmentIn(setup: string): string | undefined {
 function callWith(name: string, path: string, advice: string): string {
   const isInHome = path.startsWith("~/") && !path.includes("..");
   const word = path.startsWith("~/")
-    ? `"$HOME"/${shellQuoted(path.slice(2))}`
-    : shellQuoted(path.startsWith("/") ? path : inPod(path));
+    ? `"$HOME"/${shellQuote(path.slice(2))}`
+    : shellQuote(path.startsWith("/") ? path : inPod(path));
   const guard = isOutside(path) && !isInHome ? `[ -n "\${DEKUPER_ROOT-}" ] || ` : "";
-  const failure = shellQuoted(`dekuper: This pod's user cannot create ${path}. ${advice}`);
+  const failure = shellQuote(`dekuper: This pod's user cannot create ${path}. ${advice}`);
   return `${guard}${name} ${word} 2>/dev/null || printf '%s\\n' ${failure} >&2`;
 }
 
@@ -206,9 +205,7 @@ function projectLines(paths: readonly string[]): string[] {
 function sharedLinkLines(links: readonly SharedLink[]): string[] {
   const lines = links
     .toSorted((one, other) => one.path.length - other.path.length)
-    .map(
-      ({ path, target }, at) => `link_shared ${shellQuoted(inPod(path))} ${at} ${shellQuoted(target)} || :`,
-    );
+    .map(({ path, target }, at) => `link_shared ${shellQuote(inPod(path))} ${at} ${shellQuote(target)} || :`);
   return lines.length === 0 ? [] : [LINK_SHARED, ...lines];
 }
 
@@ -218,8 +215,8 @@ function environmentLines(folders: readonly string[], programs: readonly string[
   return [
     `mkdir -p ${STAND_IN}/bin ${STAND_IN}/fallback`,
     `(cd ${STAND_IN}`,
-    `printf %s ${shellQuoted(ACTIVATE)} >bin/activate`,
-    `printf %s ${shellQuoted(PROGRAM)} >program`,
+    `printf %s ${shellQuote(ACTIVATE)} >bin/activate`,
+    `printf %s ${shellQuote(PROGRAM)} >program`,
     "chmod +x program; ln -sfn bin Scripts; ln -sf ../program fallback/python",
     `for name in ${names.join(" ")}; do ln -sf ../program "bin/$name"; done)`,
     LINK_ENVIRONMENT,

@@ -1,8 +1,7 @@
-import { aboutPath, msg, onCommandLine, type TaskWarning, taskWarning } from "@dekuper/protocol";
+import { aboutPath, msg, onCommandLine, shellQuote, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import { isKeyPath } from "../base/key-files.ts";
 import { folderOf, joinPaths } from "../base/paths.ts";
 import type { ProjectFiles } from "../base/project-files.ts";
-import { shellQuoted } from "../base/shell-syntax.ts";
 
 /** A command's arguments with project paths rewritten for the pod, and the files they refer to. */
 export interface CommandPaths {
@@ -92,7 +91,7 @@ export async function resolveCommandPaths(
           value,
           taskWarning(
             "path-outside",
-            msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuoted(value)}`, "it to the files")}, and name it ${shellQuoted(`/input/${name}`)}.`,
+            msg`${value} lies outside the project, and is not uploaded. Add ${onCommandLine(`--input ${shellQuote(value)}`, "it to the files")}, and name it ${shellQuote(`/input/${name}`)}.`,
           ),
         ),
       );

@@ -3,7 +3,8 @@
  * functions from its environment that stand in for `conda` and `source`.
  */
 
-import { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";
+import { shellQuote } from "@dekuper/protocol";
+import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
 
 const CONDA_LINE = /^(conda|mamba|micromamba) ((de)?activate|init|shell)\b/;
 const ENVIRONMENT_FILE = /(^|\/)((de)?activate|(conda|mamba|modules|lmod)\.sh|\.bashrc|\.(bash_)?profile)$/;
@@ -41,6 +42,6 @@ export function skippedActivations(scripts: readonly string[]): SkippedActivatio
     ...conda.map(([name = ""]) => [name, condaFunction(name)] as const),
     ...sourced.map(([name = ""]) => [name, sourceFunction(name)] as const),
   ]);
-  const variables = [...functions].map(([name, body]) => shellQuoted(`BASH_FUNC_${name}%%=() { ${body}; }`));
+  const variables = [...functions].map(([name, body]) => shellQuote(`BASH_FUNC_${name}%%=() { ${body}; }`));
   return { lines: [...sourced, ...conda], prefix: variables.length > 0 ? ["env", ...variables] : [] };
 }

@@ -1,8 +1,6 @@
 /** How the data check reports faults. Only hints name flags, so that the app can show each message as it is. */
 
-import { shellQuoted } from "@dekuper/project/shell";
-import type { Message } from "@dekuper/protocol";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type Message, shellQuote } from "@dekuper/protocol";
 
 /** The kinds of task that no recipe trains. */
 export type Unsupported = "preference-pairs" | "tool-calls" | "several-labels";
@@ -47,7 +45,7 @@ export const quotedList = (texts: readonly string[], most = 12): string =>
 
 /** Writes a flag whose value comes from the data, so that it is safe to paste. */
 export const flag = (name: string, value: string): string =>
-  `--${name} ${shellQuoted(value.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "?").slice(0, 400))}`;
+  `--${name} ${shellQuote(value.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "?").slice(0, 400))}`;
 
 export const counted = (count: number, noun: string): string =>
   `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;

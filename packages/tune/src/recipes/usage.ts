@@ -1,4 +1,4 @@
-import { shellQuoted } from "@dekuper/project/shell";
+import { shellQuote } from "@dekuper/protocol";
 import type { DataKind } from "../dataset/roles.ts";
 
 const USES: Readonly<Record<DataKind, readonly [task: string, packages: string, call: string]>> = {
@@ -64,7 +64,7 @@ export function ggufUsageOf(exported: GgufExport, folder: string): string {
   const { name, kind, hasSystem } = exported;
   const file = ggufFileOf(exported);
   const lines = [
-    folder === "." ? [] : `cd ${shellQuoted(folder)}`,
+    folder === "." ? [] : `cd ${shellQuote(folder)}`,
     kind === "chat"
       ? `llama-cli -m ${file} --reasoning off${hasSystem ? " -sysf system.txt" : ""}`
       : `llama-completion -m ${file} -no-cnv -n 64 -p The`,

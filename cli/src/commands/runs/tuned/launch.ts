@@ -1,9 +1,8 @@
 /** Stages the folder of a recipe that uses a tuned model, and runs it like any other task. */
 import { appendFileSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { DekuperError, isRemote } from "@dekuper/protocol";
+import { DekuperError, isRemote, shellQuote } from "@dekuper/protocol";
 import type { RecipeTask } from "@dekuper/tune/recipes";
-import { shellQuote } from "../../../base/invocation.ts";
 import type { CommandContext } from "../../../context/context.ts";
 import type { CommandResult } from "../../../context/handler.ts";
 import { resolveNodeFlags } from "../../../task/provider-flags.ts";

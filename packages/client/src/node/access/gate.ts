@@ -4,8 +4,7 @@
  */
 
 import { relative } from "node:path";
-import { shellQuoted } from "@dekuper/project/shell";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import { type AccessItem, type AccessKind, escapeControls, formatAccess } from "../../model/access.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
 import type { RunRecord } from "../../run/record.ts";
@@ -71,7 +70,7 @@ export class AccessGate {
     this.#env = env;
     this.#options = options;
     this.#approveWith = escapeControls(
-      options.approveWith ?? `dekuper approve ${shellQuoted(relative(".", path))}`,
+      options.approveWith ?? `dekuper approve ${shellQuote(relative(".", path))}`,
     );
   }
 

@@ -5,8 +5,7 @@
  * no part of it: raising them for the trials that failed must not pay for the others again.
  */
 
-import { shellQuoted } from "@dekuper/project/shell";
-import type { TaskSpec } from "@dekuper/protocol";
+import { shellQuote, type TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { changedInputs, inputComparer, inputDigestsOf } from "../../lease/upload/changed-inputs.ts";
 import type { Run } from "../../model/run.ts";
@@ -44,7 +43,7 @@ function withoutValues(spec: TaskSpec, values: TrialValues): TaskSpec {
   for (const [name, value] of Object.entries(values)) {
     const word = `${name}=${value}`;
     if (!isOverride(name)) env[keyFor(spec.env, name)] = "";
-    else command = command.flatMap((part) => (part === word ? [] : part.replaceAll(shellQuoted(word), "")));
+    else command = command.flatMap((part) => (part === word ? [] : part.replaceAll(shellQuote(word), "")));
   }
   return { ...spec, env, command };
 }

@@ -1,9 +1,15 @@
 /** Adds to a task's setup what the user asks for with `--with`, `--extra`, `--apt` and `--setup`. */
 
-import { DekuperError, MAX_DESTINATIONS, msg, onCommandLine, type TaskFile } from "@dekuper/protocol";
+import {
+  DekuperError,
+  MAX_DESTINATIONS,
+  msg,
+  onCommandLine,
+  shellQuote,
+  type TaskFile,
+} from "@dekuper/protocol";
 import { folderAndAncestors, joinPaths, normalizePath } from "../../base/paths.ts";
 import type { ProjectFiles } from "../../base/project-files.ts";
-import { shellQuoted } from "../../base/shell-syntax.ts";
 import {
   ACTIVATE,
   APT_INSTALLER,
@@ -127,7 +133,7 @@ function withSystemPackages(file: TaskFile, names: readonly string[]): TaskFile 
       "USAGE",
       `--apt: got ${JSON.stringify(invalid)}, expected a package name such as ffmpeg.`,
     );
-  const call = [APT_INSTALLER, ...names.map(shellQuoted)].join(" ");
+  const call = [APT_INSTALLER, ...names.map(shellQuote)].join(" ");
   const setup = joinLines(setupOf(file)).replace(/^(\s*#.*\n)*/, (comments) => `${comments}${call}\n`);
   const { isolation = "container" } = file.resources;
   return {
@@ -150,7 +156,7 @@ async function withLines(
   const sources = await findReachableSources(files, lines.join("\n"), start);
   const setup = joinLines(
     setupOf(file),
-    start && `cd ${shellQuoted(`./${start}`)}`,
+    start && `cd ${shellQuote(`./${start}`)}`,
     ...lines.map(stoppingOnFailure),
   );
   return {

@@ -1,5 +1,4 @@
-import type { TaskWarning } from "@dekuper/protocol";
-import { shellQuoted } from "../../base/shell-syntax.ts";
+import { shellQuote, type TaskWarning } from "@dekuper/protocol";
 import type { PackageUrl } from "./addresses.ts";
 import type { PythonProject } from "./declaration.ts";
 import type { LocalReference } from "./local-paths.ts";
@@ -37,7 +36,7 @@ export interface InstallRecipe {
 
 /** Repeats an option for each value. The empty path is the project's root. */
 export const optionFor = (name: string, values: readonly string[]): string[] =>
-  values.map((value) => `${name} ${shellQuoted(value.replace(/^-/, "./-") || ".")}`);
+  values.map((value) => `${name} ${shellQuote(value.replace(/^-/, "./-") || ".")}`);
 
 export const flagIf = (name: string, isSet: boolean): string[] => (isSet ? [name] : []);
 
