@@ -1,5 +1,5 @@
 /** Edits the options of a suggested `dekuper` command. The words of the user's own program, after `--`, are kept apart. */
-import { shellQuote } from "./invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 
 function split(command: string): { readonly own: string[]; readonly rest: string[] } {
   const own: string[] = command.match(/(?:'[^']*'|\\.|\S)+/g) ?? [];

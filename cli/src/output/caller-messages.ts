@@ -9,8 +9,8 @@ import {
   type OptionName,
   plainText,
   type SettingName,
+  shellQuote,
 } from "@dekuper/protocol";
-import { shellQuote } from "../base/invocation.ts";
 
 /** The Python package sets this variable to `python`. */
 const CALLER_ENV_VAR = "DEKUPER_CALLER";

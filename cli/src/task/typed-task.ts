@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { secretsIn } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
 import { approveSavedAccess } from "@dekuper/client/node/internal/access";
-import { shellQuote } from "../base/invocation.ts";
+import { shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { callerOf } from "../output/caller-messages.ts";
 import { generatedAccessOf, typedAccessOf } from "./access.ts";

@@ -1,7 +1,6 @@
 /** Turns the SDK's remedy for a failed run into a sentence, and into a button that changes the run's draft. */
 import type { NewSetting, Remedy } from "@dekuper/client/internal/remedies";
-import { shellQuoted } from "@dekuper/project/shell";
-import { formatSeconds, parseGpu, parseMiB, parseSeconds } from "@dekuper/protocol";
+import { formatSeconds, parseGpu, parseMiB, parseSeconds, shellQuote } from "@dekuper/protocol";
 import { wordForApp } from "../../ui/describe-error.ts";
 import { withSetupLine } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
@@ -40,7 +39,7 @@ function settingButton({ name, value }: NewSetting, more: readonly NewSetting[])
     case "with":
       return {
         label: `Install ${value}`,
-        apply: (draft) => withSetupLine(draft, `pip install ${shellQuoted(value)}`),
+        apply: (draft) => withSetupLine(draft, `pip install ${shellQuote(value)}`),
       };
     case "env":
       return { label: `Add ${value}`, apply: (draft) => withSecretNames(draft, [value]) };

@@ -35,7 +35,7 @@ export {
   withoutSubject,
 } from "./base/message.ts";
 export { NAT64_RANGE, toNat64Range, withoutNat64 } from "./base/nat64.ts";
-export { shellQuoted, singleQuoted } from "./base/shell-quote.ts";
+export { shellQuote, singleQuoted } from "./base/shell-quote.ts";
 export { decodeFile, decodeText } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {

@@ -6,10 +6,9 @@
 import { readFileSync } from "node:fs";
 import type { Market } from "@dekuper/client/internal/market";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
-import { decodeText, isDekuperError } from "@dekuper/protocol";
+import { decodeText, isDekuperError, shellQuote } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { parseDocument } from "yaml";
-import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import { loadDaemon } from "./daemon.ts";
 import { isWorkstationConfig, joinedWithoutGpus, RESTART_WORKSTATION } from "./workstation.ts";

@@ -1,9 +1,8 @@
 /** Renders the SDK's remedy for a failure in the caller's terms: a flag, a task file field or a Python argument. */
 import { relative, resolve } from "node:path";
 import type { NewSetting, Remedy } from "@dekuper/client/internal/remedies";
-import { plainText } from "@dekuper/protocol";
+import { plainText, shellQuote } from "@dekuper/protocol";
 import { hasFlag } from "../../base/command-line.ts";
-import { shellQuote } from "../../base/invocation.ts";
 import { describeSetting, renderForCaller, SETTINGS, type Setting } from "../../output/caller-messages.ts";
 
 /** These are always advised as flags or arguments, because their values do not go into the field as they are. */

@@ -1,4 +1,5 @@
 /** Gathers what `run`, `attach`, `show` and `stop` say about a run that has ended: its error, the cause, and what to do next. */
+
 import { existsSync, realpathSync } from "node:fs";
 import { relative } from "node:path";
 import type { EndKind, RunOverview } from "@dekuper/client";
@@ -8,8 +9,8 @@ import { isConcealed, type LocalRun } from "@dekuper/client/internal/runs";
 import { projectFiles } from "@dekuper/client/node";
 import { localCluesIn } from "@dekuper/client/node/internal/remedies";
 import { findPackageRemedy } from "@dekuper/project/packages";
+import { shellQuote } from "@dekuper/protocol";
 import { hasFlag, mapFlag, plainCommandOf } from "../../base/command-line.ts";
-import { shellQuote } from "../../base/invocation.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
 import type { NextStep } from "../../output/terminal.ts";

@@ -2,8 +2,7 @@
 
 import { posix } from "node:path";
 import { SHELL_TASK } from "@dekuper/client/internal/tasks";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { DekuperError, isDekuperError, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import {

@@ -9,8 +9,7 @@ import {
   trialsOf,
 } from "@dekuper/client/internal/tasks";
 import { metricsOnDisk } from "@dekuper/client/node/internal/results";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { shellQuote } from "../../base/invocation.ts";
+import { DekuperError, isDekuperError, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { plural } from "../../output/format.ts";

@@ -1,8 +1,9 @@
 /** The remedies that come from a look at this machine and at earlier runs, mostly for paths that the task could not use. */
+
 import { existsSync, globSync, readFileSync, type Stats, statSync } from "node:fs";
 import { basename, delimiter, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { isKeyPath } from "@dekuper/project/secrets";
-import { shellQuoted } from "@dekuper/project/shell";
+import { shellQuote } from "@dekuper/protocol";
 import type { Origin } from "../run/record.ts";
 import type { Failure, LocalClues, Remedy } from "../run/remedies/remedy.ts";
 
@@ -175,7 +176,7 @@ function outputFolderRemedy(
   const cause = `The folder ${parent} does not exist.`;
   const wouldBeUploaded = file === undefined && /^\w/.test(parent) && !existsSync(join(folder, parent));
   return wouldBeUploaded
-    ? { cause, command: `mkdir -p ${shellQuoted(parent)}` }
+    ? { cause, command: `mkdir -p ${shellQuote(parent)}` }
     : { cause, step: "make the code create it" };
 }
 
@@ -236,5 +237,5 @@ function permissionRemedy({ error, incidents, folder }: LocalFailure): Remedy | 
     return undefined;
   const facts = statOf(resolve(folder, path));
   if (!facts?.isFile() || (facts.mode & 0o100) !== 0) return undefined;
-  return { cause: `${path} is not executable.`, command: `chmod +x ${shellQuoted(path)}` };
+  return { cause: `${path} is not executable.`, command: `chmod +x ${shellQuote(path)}` };
 }

@@ -1,6 +1,11 @@
 import { withoutInstaller } from "@dekuper/project/command";
-import type { TaskWarning } from "@dekuper/protocol";
-import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS } from "@dekuper/protocol";
+import {
+  bucketBytesOf,
+  formatBytes,
+  MAX_BUCKET_SLOTS,
+  shellQuote,
+  type TaskWarning,
+} from "@dekuper/protocol";
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
 import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
@@ -24,7 +29,7 @@ export function describeCommand(task: PreviewTask): string {
   const isScript = command.length === 3 && command[0] === "sh" && command[1] === "-c";
   return sanitizeForDisplay(
     task,
-    task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoteIfNeeded).join(" ")),
+    task.commandText ?? (isScript ? (command[2] ?? "") : command.map(shellQuote).join(" ")),
   );
 }
 
@@ -88,6 +93,3 @@ export function sanitizeForDisplay(task: TaskSecrets, text: string): string {
     .trimEnd()
     .replace(/[^\P{Cc}\n\t]/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
-
-const quoteIfNeeded = (word: string): string =>
-  /^[\w@%+=:,./~-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

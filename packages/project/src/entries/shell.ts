@@ -1,1 +1,1 @@
-export { argumentsOf, parseShell, shellQuoted } from "../base/shell-syntax.ts";
+export { argumentsOf, parseShell } from "../base/shell-syntax.ts";

@@ -1,10 +1,9 @@
 /** The flags of `dekuper tune`, and their way into and out of a run's command line. */
 
 import type { LocalRun } from "@dekuper/client/internal/runs";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import { type DataOptions, FILE_FORMATS } from "@dekuper/tune/data";
 import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, RECIPES } from "@dekuper/tune/recipes";
-import { shellQuote } from "../../../base/invocation.ts";
 import { QUOTED_PART, splitLine } from "../../../task/resumed-flags.ts";
 import type { Shell } from "../../../task/secret-references.ts";
 import { formatRunCommand } from "../../../task/typed-task.ts";

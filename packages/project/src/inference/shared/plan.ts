@@ -11,13 +11,13 @@ import {
   MAX_TASK_FOLDERS,
   type SourceFolder,
   sharedFolderOf,
+  shellQuote,
   type TaskFile,
   type TaskSpec,
   type TaskWarning,
   usesSlurm,
 } from "@dekuper/protocol";
 import { isSecret } from "../../base/is-secret.ts";
-import { shellQuoted } from "../../base/shell-syntax.ts";
 import { commandOf } from "../../command/task-command.ts";
 import { readUsage } from "../usage.ts";
 import type { LabFolders, SharedLink, WorkstationPaths } from "./lab-folders.ts";
@@ -98,7 +98,7 @@ async function textsOf({
   const plain = Object.entries(variables).filter(([name, value]) => !isSecret(name, value));
   return [
     ...(typed ? [{ ...typed, isDirect: true }] : []),
-    ...plain.map(([name, value]) => ({ path: name, text: `${name}=${shellQuoted(value)}`, isDirect: true })),
+    ...plain.map(([name, value]) => ({ path: name, text: `${name}=${shellQuote(value)}`, isDirect: true })),
     { path: "The setup", text: [file.setup ?? []].flat().join("\n"), isDirect: true },
     ...reached.toSorted(
       (one, other) => Number(one.path.endsWith(".py")) - Number(other.path.endsWith(".py")),
