@@ -25,7 +25,7 @@ export function useRemedy({ run, view, spec }: RunSectionProps, hasFailed: boole
     if (!isKnown) return null;
     const kind = endKindOf(status);
     const remedy = await findRemedy({
-      ...{ spec, token, isLab, incidents, file: TASK_FILE },
+      ...{ kind, spec, token, isLab, incidents, file: TASK_FILE },
       advice: diagnose({ kind, spec, log, incidents, extendedSeconds: run.extendedSeconds }),
       error: kind === "failed" ? lastErrorIn(log, incidents) : undefined,
       hadSetting: ({ name, value }) =>

@@ -57,12 +57,13 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
     ...typedFactsOf(rerun),
     ...lookupsFor(context, session, run, local, rerun),
     reusedMachine: local.launched.round === undefined ? undefined : local.launched.taskId,
+    kind,
     spec,
     token,
     isLab: session.market.network.lab !== undefined,
     advice: await reader.advice(kind, { isLocalOnly: true }),
     error: lastError,
-    incidents: ["failed", "succeeded", "incomplete"].includes(kind) ? (run.end?.incidents ?? []) : [],
+    incidents: run.end?.incidents ?? [],
   });
   const resumeRemedy =
     remedy || local.trial ? undefined : await remedyForFailedResume(context, run, rerun.again);

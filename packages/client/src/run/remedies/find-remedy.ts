@@ -15,7 +15,11 @@ import { skippedLineRemedy } from "./skipped-lines.ts";
 /** Shorter names of modules are often one letter apart. */
 const MIN_MISSPELLED_LENGTH = 5;
 
-export async function findRemedy(failure: Failure): Promise<Remedy | undefined> {
+/** After any other end, the command was cut off, so the lines that it could not run are not the cause. */
+const OWN_ENDS: readonly Failure["kind"][] = ["failed", "succeeded", "incomplete"];
+
+export async function findRemedy(known: Failure): Promise<Remedy | undefined> {
+  const failure = OWN_ENDS.includes(known.kind) ? known : { ...known, incidents: [] };
   const wasTried = ({ setting }: Remedy): boolean => setting !== undefined && failure.hadSetting(setting);
   const remedy = (await diagnosedRemedy(failure)) ?? (await remedyFromError(failure));
   if (remedy !== undefined && !wasTried(remedy)) return remedy;

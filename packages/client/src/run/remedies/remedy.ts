@@ -4,6 +4,7 @@ import type { findPackageRemedy } from "@dekuper/project/packages";
 import type { Machine, Message, SettingName, TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { TokenInfo } from "../../chain/account.ts";
+import type { EndKind } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
 import type { Advice } from "../read/advice.ts";
 import type { LastError } from "../read/last-error.ts";
@@ -34,6 +35,7 @@ export interface Remedy {
 
 /** What is known about a failed run, and how to find out more. */
 export interface Failure {
+  readonly kind: EndKind | undefined;
   readonly spec: TaskSpec;
   readonly advice: Advice | undefined;
   readonly error: LastError | undefined;

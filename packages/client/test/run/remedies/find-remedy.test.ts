@@ -57,7 +57,7 @@ async function advice(
   };
   const { incidents = [] } = changes;
   const failure: Failure = {
-    ...{ spec, incidents, hadSetting: () => false },
+    ...{ kind: kind as Failure["kind"], spec, incidents, hadSetting: () => false },
     token: { symbol: "dUSD", decimals: 6 },
     advice: diagnose({
       kind,
@@ -312,6 +312,7 @@ describe("the remedy for a failure", () => {
     ] as const) {
       const skipped = { kind: "not-run", rank: 0, count: 1, script: "go.sh", line: 2, ...line } as const;
       assert.match(`${await advice("failed", log, { incidents: [skipped, FAILED] })}`, expected);
+      assert.equal(await advice("stopped", log, { incidents: [skipped, FAILED] }), undefined);
     }
   });
 
