@@ -208,11 +208,11 @@ echo 1 > shard$NODE_RANK.pt; test $NODE_RANK = 1 || echo 1 > meta.json; exec sle
     const task = { template: "batch", command, only: pair };
     const run = await start(task);
     await logOf(run, "saved:");
-    const first = (await run.overview()).record?.run;
+    const first = (await run.overview()).local?.launched;
     assert.ok(first !== undefined && first.spec.resources.storageMiB > 2048);
     assert.equal(first.leases[0]?.fit?.excess, undefined, "it costs the list price");
     await run.move();
-    const [moved] = (await run.overview()).record?.run?.leases ?? [];
+    const [moved] = (await run.overview()).local?.launched?.leases ?? [];
     assert.notEqual(moved?.node, first.leases[0]?.node);
     assert.ok(moved?.fit !== undefined && moved.fit.size.storageMiB <= first.spec.resources.storageMiB);
     assert.equal((await start(task)).id, run.id, "it is the same work");

@@ -169,7 +169,7 @@ async function extend(victim: Victim): Promise<void> {
   victim.keyAt = undefined;
   const settled = async () => {
     const [run] = await session.dekuper.account.list();
-    return run?.record?.wishes.every(({ settledAt }) => settledAt !== undefined) ? run : undefined;
+    return run?.local?.hasOpenRequest === false ? run : undefined;
   };
   for (let tries = 1; ; tries++) {
     const error = await victim.type("extend", "job", `${EXTENSION_SECONDS}s`);

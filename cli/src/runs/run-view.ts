@@ -9,10 +9,7 @@ type RunOutcome = NonNullable<RunOverview["end"]>;
 
 /** A run as it appears in `--json` output. See docs/reference/json.md for the fields. */
 export interface RunJson
-  extends Omit<
-    RunOverview,
-    "local" | "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"
-  > {
+  extends Omit<RunOverview, "local" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
   readonly timeLimitAt: number | null;
   readonly end:
     | (Omit<RunOutcome, "error"> & { readonly error: NonNullable<RunOutcome["error"]> | null })
@@ -21,23 +18,21 @@ export interface RunJson
   readonly isDelivered: boolean;
 }
 
-export function runJson({
-  local,
-  record: ___,
-  tasks: _,
-  isListed: __,
-  supervisor,
-  end,
-  ...run
-}: RunOverview): RunJson {
+/** Names each key, because an overview carries more than its type shows. */
+export function runJson(run: RunOverview): RunJson {
+  const { taskId, consumer, order, leases, state, ratePerHour, orderedAt, endedAt, paid } = run;
+  const { id, name, phase, isActive, startedAt, cost, atMost, extendedSeconds, queue, warmUntil } = run;
+  const { isSuperseded, sweep, controller, allowance, end, supervisor, local } = run;
   return {
-    ...run,
+    ...{ taskId, consumer, order, leases, state, ratePerHour, orderedAt, endedAt, paid },
+    ...{ id, name, phase, isActive, startedAt, cost, atMost, extendedSeconds, queue, warmUntil },
+    ...{ isSuperseded, sweep, controller, allowance },
     timeLimitAt: run.timeLimitAt ?? null,
     conditions: run.conditions.map(publicCondition),
     end: end ? { ...end, error: end.error ? { ...end.error, parts: undefined } : null } : null,
     supervisor: supervisor?.pid ?? null,
     isDelivered: local?.download === "done",
-  };
+  } satisfies Record<keyof RunJson, unknown>;
 }
 
 /** Returns a coloured label for a run's phase, or for how it ended. Pass `kind` to use the outcome that the provider reports. */

@@ -3,9 +3,9 @@
  * needs its copy only to be run again, so the newest are retained up to a size limit. If any run record is unreadable,
  * nothing is deleted.
  */
-import { isUnreadableRecord, recordText } from "@dekuper/client/internal/storage";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
+import { readRunsOfAllMarkets } from "../storage/stored-runs.ts";
 import type { Draft } from "./draft.ts";
 
 export interface EncryptedDraft {
@@ -69,20 +69,14 @@ export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
       if (!needed.has(key.slice("files ".length) as Hex)) await fileSetStore.delete(key);
   });
 
-/** Finds which drafts are in use, from the run records of all markets. Returns undefined if any record is unreadable. */
+/** Finds which drafts are in use, from the runs of all markets. Returns undefined if any run is unreadable. */
 async function readDraftUsage(): Promise<Map<string, DraftUsage> | undefined> {
   const released = await browserStore<{ readonly draft: Hex }>("drafts").startingWith("order-");
   const uses = new Map<string, DraftUsage>(released.map(({ draft }) => [draft, "ended"]));
-  try {
-    // A run's key begins with its market's address. The store also holds the outcomes of leases.
-    for (const text of await browserStore<string>("records").startingWith("0x")) {
-      const { origin, phase } = recordText.decode(text);
-      if (origin.draft && uses.get(origin.draft) !== "active")
-        uses.set(origin.draft, phase === "ended" ? "ended" : "active");
-    }
-  } catch (error) {
-    if (!isUnreadableRecord(error)) throw error;
-    return undefined;
-  }
+  const runs = await readRunsOfAllMarkets();
+  if (runs === undefined) return undefined;
+  for (const { origin, phase } of runs)
+    if (origin.draft && uses.get(origin.draft) !== "active")
+      uses.set(origin.draft, phase === "ended" ? "ended" : "active");
   return uses;
 }

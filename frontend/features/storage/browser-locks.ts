@@ -1,4 +1,4 @@
-import type { Host } from "@dekuper/client/internal/storage";
+import type { Host } from "@dekuper/client/internal/run-records";
 
 type Release = () => void;
 

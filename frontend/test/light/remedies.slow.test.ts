@@ -27,9 +27,7 @@ it("a failed run", async (t) => {
     await orderRun(page, url, { name, script });
     assert.equal(await endOfRun(page), "Failed");
     const typed = user.startOnTerminal("run", user.task(`${name}-typed`, script), "--yes");
-    const printed = stripVTControlCharacters(await typed.output(1)).replaceAll("\r", "");
-    t.diagnostic(printed);
-    return printed;
+    return stripVTControlCharacters(await typed.output(1)).replaceAll("\r", "");
   }
 
   await t.test("offers a button where the command offers a flag", async () => {
@@ -44,7 +42,7 @@ it("a failed run", async (t) => {
 
   await t.test("names a step that only the user can take, without the command's flags", async () => {
     const printed = await failInBoth("unknown", failingWith("ModuleNotFoundError: No module named 'labkit'"));
-    assert.match(printed, /^cause +Python lacks labkit\.$.*`--with PACKAGE`/ms);
+    assert.match(printed, /^cause +Python lacks labkit\.$.*`--with\s+PACKAGE`/ms);
     await page.getByText(/^Python lacks labkit\. Name the package that provides it, .* setup\.$/).waitFor();
     await looksRight(page, "remedy-step");
   });

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
 import { keccak256, toHex } from "viem";
 import { spendingKeyOf } from "../../../../packages/client/src/model/keys.ts";
+import { fullAccountOf } from "../../../../packages/client/src/run/account-view.ts";
 import { newRecord } from "../../../../packages/client/src/run/phase.ts";
 import { MarketFixture } from "../../market-fixture.ts";
 
@@ -56,7 +57,7 @@ describe("an account with earlier runs", () => {
         revision: 1,
       };
       const id = keccak256(toHex(at));
-      await dekuper.account.host.store.save(
+      await fullAccountOf(dekuper).host.store.save(
         newRecord({ id, consumer, name: `old-${at}`, createdAt: 1_000 * at, ...ended }),
       );
     }

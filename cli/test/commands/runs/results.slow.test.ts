@@ -7,6 +7,7 @@ import { describe, it, type TestContext } from "node:test";
 import { connect } from "@dekuper/client/node";
 import { hexToBytes } from "viem";
 import { spendingKeyOf } from "../../../../packages/client/src/model/keys.ts";
+import { fullAccountOf } from "../../../../packages/client/src/run/account-view.ts";
 import { killSupervisors } from "../../../../test/kit/supervisors.ts";
 import { until } from "../../../../test/kit/until.ts";
 import { unless } from "../../../../test/lib/needs.ts";
@@ -112,8 +113,12 @@ describe("a result", () => {
       const { burnerKey } = JSON.parse(await read("network.json"));
       const key = spendingKeyOf(hexToBytes(burnerKey));
       const dekuper = await connect({ network: market.market.network, key, stateFolder: market.stateDir });
-      const end = { kind: "silent", words: "The node does not answer.", at: dekuper.account.now() } as const;
-      await dekuper.account
+      const end = {
+        kind: "silent",
+        words: "The node does not answer.",
+        at: fullAccountOf(dekuper).now(),
+      } as const;
+      await fullAccountOf(dekuper)
         .update((await market.listed(name)).taskId, (record) => ({ ...record, end, isClosed: true }))
         .finally(() => dekuper.close());
       assert.equal((await market.run(command === "list" ? [command] : [command, name])).code, 0);

@@ -51,7 +51,7 @@ export async function setAside(folder: string, id: Hex): Promise<string> {
 export async function copyKeptResults(trials: RunHandle[]): Promise<RunHandle[]> {
   for (const trial of trials) {
     const { isDone, to } = trial.admission;
-    const { folder } = await trial.record();
+    const { folder } = await trial.local();
     if (!isDone || to === undefined || folder === undefined || folder === to) continue;
     await cp(folder, to, {
       recursive: true,

@@ -23,6 +23,7 @@ import { Controllers } from "./managed/controllers.ts";
 import { logChangedOutcomes, readOutcomes } from "./outcome-log.ts";
 import {
   type ConsumerOrders,
+  type InternalOverview,
   overviewOf,
   overviewsOf,
   type RecordedOverview,
@@ -198,7 +199,7 @@ export class Account {
   }
 
   /** Returns the runs of all keys, newest first, including those that other machines ordered. */
-  async list(isStrict = false): Promise<RunOverview[]> {
+  async list(isStrict = false): Promise<InternalOverview[]> {
     return this.#join(...(await this.#read(() => this.records(isStrict))));
   }
 
@@ -206,7 +207,7 @@ export class Account {
    * Like `list`, but includes the runs of the account's allowances. Those runs never affect a decision to order. With a
    * selection, other ended runs may be missing.
    */
-  async listAll(selection?: RunSelection): Promise<RunOverview[]> {
+  async listAll(selection?: RunSelection): Promise<InternalOverview[]> {
     const { store } = this.host;
     const listing = this.allowances?.list();
     const reading = Promise.all([this.#ordered(), listing]);
@@ -237,7 +238,7 @@ export class Account {
   }
 
   /** Like `list`, but limited to the runs that have not ended and the runs that `recent` returns. */
-  async listRecent(choose: RecordSelector = () => [], isStrict = false): Promise<RunOverview[]> {
+  async listRecent(choose: RecordSelector = () => [], isStrict = false): Promise<InternalOverview[]> {
     let machines: readonly RecordHead[] = [];
     const noting: RecordSelector = (heads) => {
       machines = lastRunPerMachine(heads);
@@ -300,7 +301,7 @@ export class Account {
     );
   }
 
-  async #join(records: RunRecord[], ordered: readonly ConsumerOrders[]): Promise<RunOverview[]> {
+  async #join(records: RunRecord[], ordered: readonly ConsumerOrders[]): Promise<InternalOverview[]> {
     const known = new Set(records.flatMap((record) => [record.id, ...ordersIn(record)]));
     for (const { key, tasks } of ordered)
       for (const task of tasks) {

@@ -34,7 +34,7 @@ import { beginDelegation } from "./managed/delegate.ts";
 import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
 import { withPrivateAllowance } from "./managed/resume.ts";
 import { namesakesOfTask } from "./namesakes.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { type Proposal, proposeOrder } from "./proposal.ts";
 import { readAhead } from "./read-ahead.ts";
 import type { RunRecord } from "./record.ts";
@@ -142,7 +142,7 @@ export async function admit(
         (!unused.isClosed && (await account.host.locks.supervisorOf(unused)) !== undefined);
       if (isTaken) entries[at] = { submission, task: await submission.load(account.access(), undefined) };
     }
-    const isCalled = (run: RunOverview) =>
+    const isCalled = (run: InternalOverview) =>
       sweep ? run.sweep === sweep : entries.some(({ task }) => task.spec.name === run.name);
     const [first] = entries as [LoadedSubmission];
     let seen = readAhead(account, first.task, records);
@@ -189,7 +189,7 @@ const tasksOf = (starts: ReadonlyMap<LoadedSubmission, StartingPoint>): Prepared
 async function admitAll(
   account: Account,
   listed: {
-    readonly runs: readonly RunOverview[];
+    readonly runs: readonly InternalOverview[];
     readonly seen: Account;
     readonly matched?: MatchedSweep | undefined;
   },
@@ -289,7 +289,7 @@ async function admitAll(
 
 async function proposeNew(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   entry: LoadedSubmission,
   options: RunOptions,
   { stopped, trials }: Pick<Proposal, "stopped" | "trials">,

@@ -5,24 +5,28 @@ import { awaitedRuns } from "./after/predecessor.ts";
 import { unfinishedRun } from "./earlier-run.ts";
 import type { LoadedSubmission } from "./groups/match-trials.ts";
 import { compareWork, type IfRunningChoice, type Namesake, namesakesOfTask, RunExists } from "./namesakes.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { isOutsideScope } from "./projects.ts";
 import type { RunOptions } from "./submission.ts";
 
 /** Either the existing run to follow, or how a new run relates to other runs of the same name. */
 export type AdmissionDecision =
   | {
-      readonly follows: RunOverview;
+      readonly follows: InternalOverview;
       readonly isSame: boolean;
       readonly isLost?: boolean | undefined;
       readonly isDone?: boolean | undefined;
     }
-  | { readonly follows?: undefined; readonly replaces?: RunOverview | undefined; readonly isAdded?: boolean };
+  | {
+      readonly follows?: undefined;
+      readonly replaces?: InternalOverview | undefined;
+      readonly isAdded?: boolean;
+    };
 
 /** An unchanged trial always follows its existing run. A single `ifRunning` choice settles all other name conflicts. */
 export async function decideAdmission(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   entries: readonly LoadedSubmission[],
   options: RunOptions,
 ): Promise<AdmissionDecision[]> {
@@ -45,7 +49,7 @@ export async function decideAdmission(
     // A run of the same name that the task follows is no rival.
     const awaited = awaitedRuns(runs, task.spec).filter(({ name }) => name === task.spec.name);
     // Nor is a trial that has ended, and is billed for its first minute.
-    const isRival = (run: RunOverview) => !awaited.includes(run) && !(trial && run.sweep && run.end);
+    const isRival = (run: InternalOverview) => !awaited.includes(run) && !(trial && run.sweep && run.end);
     const rivals = given === "both" && !trial ? [] : runs.filter(isRival);
     const namesakes = await namesakesOfTask(account, rivals, submission, task, signal);
     const [first, ...rest] = namesakes;
@@ -53,7 +57,7 @@ export async function decideAdmission(
     if (trial && same && !(options.rerun && given === "replace"))
       found.push({ follows: same.run, isSame: true });
     // That run's result is delivered and its machine is idle, so it can be replaced without asking.
-    else if (first?.run.phase === "warm" && first.run.record?.isDelivered && rest.length === 0)
+    else if (first?.run.phase === "warm" && first.run.local?.download === "done" && rest.length === 0)
       found.push({ replaces: first.run });
     else if (first !== undefined) found.push([first, ...rest]);
     else {
@@ -91,9 +95,9 @@ export async function decideAdmission(
 /** Returns an earlier run of the same trial, if its result is still in the trial's folder. */
 async function findFinishedTrial(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   { submission: { to }, task }: LoadedSubmission,
-): Promise<RunOverview | undefined> {
+): Promise<InternalOverview | undefined> {
   for (const run of runs) {
     const { record } = run;
     if (to === undefined || !record?.isDelivered || record.folder !== to) continue;

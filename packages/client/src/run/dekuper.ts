@@ -3,13 +3,14 @@ import type { Hex } from "viem";
 import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
+import type { AccountView } from "./account-view.ts";
 import { admit, propose, proposeSweep } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, NameOfGroup, pickRunOrGroup, type RunGroup } from "./groups/group.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
 import { LocalRuns } from "./local-runs.ts";
-import { overviewOf, type RunOverview } from "./overview.ts";
+import { type InternalOverview, overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
 import type { Origin } from "./record.ts";
@@ -33,40 +34,43 @@ import { findUnfetchedResults, type UnfetchedResult } from "./unfetched.ts";
  */
 export class Dekuper {
   /** @internal */
-  readonly account: Account;
+  readonly account: AccountView;
+  /** @internal */
+  protected readonly fullAccount: Account;
   /** @internal */
   readonly local: LocalRuns;
   readonly #handles = new Set<RunHandle>();
 
   /** `signers` are the account's keys, starting with the current one. */
   constructor(host: Host, signers: readonly [Signer, ...Signer[]], allowances?: AllowanceAccess) {
-    this.account = new Account(host, signers, allowances);
-    this.local = new LocalRuns(this.account);
+    this.fullAccount = new Account(host, signers, allowances);
+    this.account = this.fullAccount;
+    this.local = new LocalRuns(this.fullAccount);
   }
 
   /** Keys with balances of their own, which this account gives to people and programs. */
   get allowances(): Allowances {
-    const { allowances } = this.account;
+    const { allowances } = this.fullAccount;
     if (allowances !== undefined) return allowances;
     throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
   }
 
   /** Returns the providers and the price that a task would get, without ordering it. */
   async propose(submission: Submission, options: RunOptions = {}, trials = 1): Promise<Proposal> {
-    await this.account.check();
-    return propose(this.account, submission, options, trials);
+    await this.fullAccount.check();
+    return propose(this.fullAccount, submission, options, trials);
   }
 
   /** @internal Like `propose`, for the trials of a sweep. */
   async proposeSweep(submissions: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
-    await this.account.check();
-    return proposeSweep(this.account, submissions, options);
+    await this.fullAccount.check();
+    return proposeSweep(this.fullAccount, submissions, options);
   }
 
   /** @internal Like `propose`, for the replicas of a task with roles. */
   async proposeRoles(replicas: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
-    await this.account.check();
-    return proposeRoles(this.account, replicas, options);
+    await this.fullAccount.check();
+    return proposeRoles(this.fullAccount, replicas, options);
   }
 
   /** @internal Like `start`, for the replicas of a task with roles. */
@@ -74,8 +78,8 @@ export class Dekuper {
     replicas: readonly Submission[],
     options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
   ): Promise<RunHandle> {
-    await this.account.check();
-    const group = this.#own(await admitRoles(this.account, replicas, options));
+    await this.fullAccount.check();
+    const group = this.#own(await admitRoles(this.fullAccount, replicas, options));
     options.onSubmitted?.(group);
     if (group.admission.isNew) await group.start();
     return group;
@@ -84,8 +88,8 @@ export class Dekuper {
   /** Records one task or the trials of a sweep, and returns without ordering them. Each run's supervisor sends its order. */
   async submit(submissions: readonly Submission[], options: RunOptions = {}): Promise<RunHandle[]> {
     this.expectTask();
-    await this.account.check();
-    return (await admit(this.account, submissions, options)).map((run) => this.#own(run));
+    await this.fullAccount.check();
+    return (await admit(this.fullAccount, submissions, options)).map((run) => this.#own(run));
   }
 
   /**
@@ -98,13 +102,13 @@ export class Dekuper {
   ): Promise<RunHandle> {
     const [run] = (await this.submit([submission], options)) as [RunHandle];
     options.onSubmitted?.(run);
-    const machine = run.admission.proposal?.warm?.run.record;
+    const machine = run.admission.proposal?.warm?.run.local;
     try {
       if (run.admission.isNew) await run.start();
       return run;
     } catch (error) {
       if (machine === undefined || !isMachineGone(error)) throw error;
-      await this.account.update(machine.id, (record) => ({ ...record, warmUntil: undefined }));
+      await this.fullAccount.update(machine.id, (record) => ({ ...record, warmUntil: undefined }));
       await reportMessage(options, "The machine is no longer kept.");
       return this.start(submission, options);
     }
@@ -117,9 +121,9 @@ export class Dekuper {
 
   /** @internal Like `list`, but ended runs outside the selection may be missing. */
   async listSelected(selection: RunSelection | undefined): Promise<RunOverview[]> {
-    await this.account.check();
-    const runs = (await this.account.listAll(selection)).filter(({ isListed }) => isListed);
-    return Promise.all(runs.map((run) => withCurrentTrust(this.account, run)));
+    await this.fullAccount.check();
+    const runs = (await this.fullAccount.listAll(selection)).filter(({ isListed }) => isListed);
+    return Promise.all(runs.map((run) => withCurrentTrust(this.fullAccount, run)));
   }
 
   /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. For a sweep, use `findGroup`. */
@@ -130,7 +134,7 @@ export class Dekuper {
       runs,
     }: { among?: Parameters<typeof findRunByNameOrId>[2]; runs?: readonly RunOverview[] | undefined } = {},
   ): Promise<RunOverview> {
-    const { account } = this;
+    const account = this.fullAccount;
     await account.check();
     try {
       const pick = (listed: readonly RunOverview[]) =>
@@ -167,7 +171,7 @@ export class Dekuper {
    * normally does not need to query the chain. The name of a task with roles gives the handle of the whole group.
    */
   async attach(run: string | RunOverview, options: RunOptions = {}): Promise<RunHandle> {
-    const { account } = this;
+    const account = this.fullAccount;
     const record =
       typeof run === "string" && /^0x[0-9a-f]{64}$/.test(run)
         ? await account.host.store.load(run as Hex)
@@ -184,8 +188,8 @@ export class Dekuper {
 
   /** @internal Returns the handle of a task with roles. */
   attachRoles({ members }: RunGroup, options: RunOptions = {}): RunHandle {
-    const records = members.flatMap(({ run }) => run.record ?? []);
-    return this.#own(GroupHandle.ofRecords(this.account, records, options));
+    const records = members.flatMap(({ run }: { run: InternalOverview }) => run.record ?? []);
+    return this.#own(GroupHandle.ofRecords(this.fullAccount, records, options));
   }
 
   /** @internal Returns the run of this name and project that `resume` would take its files from. It asks their providers. */
@@ -194,7 +198,7 @@ export class Dekuper {
     origin: Origin,
     signal?: AbortSignal,
   ): Promise<RunOverview | undefined> {
-    const { account } = this;
+    const account = this.fullAccount;
     await account.check();
     return (await findNewestSavedWork(account, projectRunsNamed(await account.list(), name, origin), signal))
       ?.from;
@@ -202,27 +206,27 @@ export class Dekuper {
 
   /** @internal Returns those of `runs` whose results are paid for, and still only at their providers. */
   findUnfetched(runs: readonly RunOverview[], signal?: AbortSignal): Promise<UnfetchedResult[]> {
-    return findUnfetchedResults(this.account, runs, signal);
+    return findUnfetchedResults(this.fullAccount, runs, signal);
   }
 
   /** @internal Returns a reader for a listed run. Unlike `attach`, it does not query the chain again or store anything. */
   read(run: RunOverview, signal?: AbortSignal): RunReader {
-    return new RunReader(this.account, run, signal);
+    return new RunReader(this.fullAccount, run, signal);
   }
 
   /** @internal Announces a search for providers, so that it can share a round trip with the market check. */
   expectTask(): void {
-    this.account.signers[0].market.expectSearch?.();
+    this.fullAccount.signers[0].market.expectSearch?.();
   }
 
   /** @internal Returns a handle for the record with exactly this id. */
   handle(id: Hex, options: RunOptions = {}): RunHandle {
-    return this.#own(new RunHandle(this.account, id, options));
+    return this.#own(new RunHandle(this.fullAccount, id, options));
   }
 
   /** @internal Like `handle`, but the record may belong to an allowance. Only then is the chain queried. */
   async open(id: Hex, options: RunOptions = {}): Promise<RunHandle> {
-    const { account } = this;
+    const account = this.fullAccount;
     const { consumer } = await account.load(id);
     const isOwn = account.signers.some((signer) => addressOf(signer) === consumer);
     if (!isOwn && account.of(consumer) === account) await account.allowances?.list();
@@ -232,13 +236,13 @@ export class Dekuper {
   /** Stops supervising all runs and closes the connections. The runs continue, and `attach` picks them up again. */
   async close(): Promise<void> {
     await this.release();
-    await Promise.all(this.account.signers.map(({ links }) => links.stop()));
+    await Promise.all(this.fullAccount.signers.map(({ links }) => links.stop()));
   }
 
   /** @internal Does the same as `close`, but leaves the connections of the account's own keys open. */
   async release(): Promise<void> {
     await Promise.all([...this.#handles].map((run) => run.release()));
-    await this.account.allowances?.stop();
+    await this.fullAccount.allowances?.stop();
   }
 
   #own(run: RunHandle): RunHandle {

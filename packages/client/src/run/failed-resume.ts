@@ -4,7 +4,7 @@ import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { newestNumberedSave } from "../lease/resume/numbered-saves.ts";
 import { lastSaveTimeOf } from "../lease/resume/saves.ts";
 import type { Account } from "./account.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview, RunOverview } from "./overview.ts";
 import { type FoundWork, findWorkSavedBy, MAX_SEARCHED_RUNS } from "./saved-work.ts";
 
 /** Why resuming a run would fail again, and which save is left. */
@@ -21,7 +21,7 @@ export type FailedResume = {
 /** Returns undefined for any other end. */
 export async function diagnoseResume(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal?: AbortSignal,
 ): Promise<FailedResume | undefined> {
   const { resumes, terms, end } = run.record ?? {};
@@ -42,7 +42,11 @@ export async function diagnoseResume(
 }
 
 /** Tells whether a run's command failed right after a restart or resume, without completing another save. */
-async function hasFailedToResume(account: Account, run: RunOverview, signal?: AbortSignal): Promise<boolean> {
+async function hasFailedToResume(
+  account: Account,
+  run: InternalOverview,
+  signal?: AbortSignal,
+): Promise<boolean> {
   const { kind, briefRestart } = run.record?.end ?? {};
   if (kind !== "failed" || briefRestart === undefined) return false;
   const saved = await findWorkSavedBy(account, run, { signal });
@@ -59,7 +63,7 @@ async function hasFailedToResume(account: Account, run: RunOverview, signal?: Ab
  */
 export async function findPreviousWork(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal?: AbortSignal,
   depth = 0,
 ): Promise<FoundWork | undefined> {

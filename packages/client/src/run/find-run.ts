@@ -1,6 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
 import { hasName } from "./namesakes.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview, RunOverview } from "./overview.ts";
 import { preferProject } from "./projects.ts";
 import type { Origin } from "./record.ts";
 
@@ -13,7 +13,7 @@ import type { Origin } from "./record.ts";
  * @throws `NOT_FOUND`, or `USAGE` if several runs match.
  */
 export function findRunByNameOrId(
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   text: string,
   among: (called: readonly RunOverview[]) => RunOverview | undefined = pickUnambiguousRun,
   here?: Origin,
@@ -26,7 +26,7 @@ export function findRunByNameOrId(
       hasName(run, text) ||
       (allowance !== undefined && run.allowance === allowance && hasName(run, name)),
   );
-  const isOwn = (run: RunOverview) => run.allowance === undefined;
+  const isOwn = (run: InternalOverview) => run.allowance === undefined;
   const byName =
     text === ""
       ? filterIfAnyMatch(
@@ -71,13 +71,13 @@ export function findRunByNameOrId(
 }
 
 function filterIfAnyMatch(
-  runs: readonly RunOverview[],
-  isBetter: (run: RunOverview) => boolean,
-): readonly RunOverview[] {
+  runs: readonly InternalOverview[],
+  isBetter: (run: InternalOverview) => boolean,
+): readonly InternalOverview[] {
   return runs.some(isBetter) ? runs.filter(isBetter) : runs;
 }
 
-function pickUnambiguousRun([first, second]: readonly RunOverview[]): RunOverview | undefined {
+function pickUnambiguousRun([first, second]: readonly InternalOverview[]): InternalOverview | undefined {
   if (!second?.isActive) return first;
   throw new DekuperError("USAGE", `Several runs called ${second.name} are running.`, { hint: "Give an id." });
 }

@@ -6,7 +6,7 @@ import { hasWorkLeft } from "./attention.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import type { LockHolder } from "./host.ts";
 import { type LocalRun, localRunOf } from "./local-run.ts";
-import { offlineOverviewOf, type RunOverview } from "./overview.ts";
+import { type InternalOverview, offlineOverviewOf, type RunOverview } from "./overview.ts";
 import { preferProject } from "./projects.ts";
 import { isOpenRequest, type Origin, type RunRecord } from "./record.ts";
 import { awaitsCollection, findResultsToCollect } from "./unfetched.ts";
@@ -145,7 +145,10 @@ export class LocalRuns {
 }
 
 /** Returns the other active runs that a run's name means in its project. */
-export const activeNamesakesOf = (run: RunOverview, listed: readonly RunOverview[]): RunOverview[] =>
+export const activeNamesakesOf = (
+  run: InternalOverview,
+  listed: readonly InternalOverview[],
+): RunOverview[] =>
   preferProject(
     listed.filter(({ name }) => name === run.name),
     run.record?.origin,

@@ -93,12 +93,21 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   readonly tasks: readonly RunSummary[];
   /** @internal Missing if this machine has neither submitted the run nor attached to it. */
   readonly local?: LocalRun | undefined;
-  /** @internal */
+}
+
+/**
+ * An overview with the record that it was made from. Every overview carries it, but only the SDK has this type. What the SDK
+ * hands out is typed as `RunOverview`, so the compiler keeps the command and the app away from the stored format.
+ */
+export interface InternalOverview extends RunOverview {
   readonly record?: RunRecord | undefined;
 }
 
+/** Returns the record behind an overview that is typed for the front ends. No entry exports it. */
+export const recordIn = (run: InternalOverview | undefined): RunRecord | undefined => run?.record;
+
 /** The overview of a run that this machine has a record of. */
-export type RecordedOverview = RunOverview & { readonly record: RunRecord };
+export type RecordedOverview = InternalOverview & { readonly record: RunRecord };
 
 interface OverviewSources {
   readonly key: SpendingKey;
@@ -126,7 +135,7 @@ export function overviewsOf(
   records: readonly RunRecord[],
   supervisors: ReadonlyMap<Hex, LockHolder | undefined>,
   now: number,
-): RunOverview[] {
+): InternalOverview[] {
   const byMachine = Map.groupBy(records, (record) => runOf(record)?.taskId);
   const byConsumer = Map.groupBy(records, ({ consumer }) => consumer);
   const wanted = new Set(records.map(({ controller }) => controller?.lease?.taskId));
@@ -155,7 +164,7 @@ export function overviewsOf(
       .map((task) => overviewOf({ key, tasks: [task] }, now));
     // Orders placed in the same second keep their sequence from the chain.
     const places = new Map(tasks.map(({ taskId }, at) => [taskId, at]));
-    const placeOf = ({ taskId }: RunOverview) => places.get(taskId) ?? -1;
+    const placeOf = ({ taskId }: InternalOverview) => places.get(taskId) ?? -1;
     const all = [...recorded, ...rest].sort((one, other) => placeOf(one) - placeOf(other));
     return allowance === undefined
       ? all
@@ -169,7 +178,7 @@ export function overviewsOf(
  * same instant, so the run's supervisor can order in between. In a controller's allowance, only the name shows whose it is.
  */
 function isAboutToRecord(
-  { record, supervisor, name }: RunOverview,
+  { record, supervisor, name }: InternalOverview,
   { taskId, order, orderedAt }: RunSummary,
   key: SpendingKey,
   now: number,
@@ -183,7 +192,7 @@ function isAboutToRecord(
 /** Makes a name safe to print and to use as a folder name. The holder of an allowance can put any bytes into a label. */
 export const sanitizeName = (name: string): string => name.replaceAll(/[^a-z0-9-]/g, "_");
 
-export function overviewOf(known: OverviewSources, now: number): RunOverview {
+export function overviewOf(known: OverviewSources, now: number): InternalOverview {
   const { key, tasks, record, supervisor, others = [] } = known;
   const { run, round = 1, end, trial } = record ?? {};
   const [first] = tasks;
@@ -250,7 +259,7 @@ export function overviewOf(known: OverviewSources, now: number): RunOverview {
 }
 
 /** Describes a run without the chain, well enough to find it and to ask its providers. Its amounts are zero. */
-export function offlineOverviewOf(key: SpendingKey, record: RunRecord, now: number): RunOverview {
+export function offlineOverviewOf(key: SpendingKey, record: RunRecord, now: number): InternalOverview {
   const overview = overviewOf({ key, tasks: [], record }, now);
   const { run, phase, end } = record;
   if (run === undefined) return overview;
@@ -294,7 +303,7 @@ function summaryBeforeOrder({
   createdAt,
   run,
   end,
-}: RunRecord): Omit<NamedRun, "name" | "state"> & Pick<RunOverview, "state"> {
+}: RunRecord): Omit<NamedRun, "name" | "state"> & Pick<InternalOverview, "state"> {
   const order = run?.order ?? { specDigest: zeroHash, label: zeroHash, duration: 0, prepaid: 0 };
   const times = { orderedAt: Math.floor(createdAt / 1000), ...(end && { endedAt: end.at }) };
   const state = end === undefined ? "waiting" : "left";

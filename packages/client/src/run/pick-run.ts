@@ -1,12 +1,12 @@
 /** Picks the earlier run whose files a task takes by name, and says so if that run belongs to another project. */
 
 import type { EarlierRun, EarlierRuns } from "../task/sources/run-inputs.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { otherProjectOf, preferProject } from "./projects.ts";
 import type { Origin } from "./record.ts";
 import { type RunOptions, reportMessage, shortIdOf } from "./submission.ts";
 
-type PickedRun = Pick<EarlierRun, "taskId" | "id" | "name"> & Pick<RunOverview, "record">;
+type PickedRun = Pick<EarlierRun, "taskId" | "id" | "name"> & Pick<InternalOverview, "record">;
 
 /** The steps of one repository may lie in different folders, so those get no warning. */
 export async function warnOfOtherProject(options: RunOptions, run: PickedRun, here: Origin): Promise<void> {

@@ -20,7 +20,7 @@ import { type LocalRun, localRunOf } from "./local-run.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
 import { assignResultFolder, POLL_INTERVAL_MS } from "./observer.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview, RunOverview } from "./overview.ts";
 import { foreignRecord } from "./phase.ts";
 import type { Proposal } from "./proposal.ts";
 import type { Advice } from "./read/advice.ts";
@@ -85,7 +85,7 @@ export interface Admission {
 }
 
 /** Returns a run's record, creating one if another machine ordered the run. */
-export async function ensureRecord(account: Account, run: RunOverview): Promise<RunRecord> {
+export async function ensureRecord(account: Account, run: InternalOverview): Promise<RunRecord> {
   const { record = foreignRecord(run) } = run;
   return record.foreign !== undefined && record.revision === 0 ? account.create(record) : record;
 }
@@ -126,7 +126,7 @@ export class RunHandle {
   }
 
   /** @internal */
-  static async of(account: Account, run: RunOverview, options: RunOptions): Promise<RunHandle> {
+  static async of(account: Account, run: InternalOverview, options: RunOptions): Promise<RunHandle> {
     return new RunHandle(account.of(run.consumer), (await ensureRecord(account, run)).id, options);
   }
 
@@ -157,7 +157,7 @@ export class RunHandle {
   }
 
   /** @internal */
-  record(): Promise<RunRecord> {
+  protected record(): Promise<RunRecord> {
     return this.#account.load(this.id);
   }
 

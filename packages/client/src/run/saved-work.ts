@@ -5,7 +5,7 @@ import type { KnownRun } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import { bucketOf } from "./managed/bucket.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import type { Origin, RunRecord } from "./record.ts";
 
 type WorkSearchOptions = Pick<SavedWorkOptions, "earlier" | "previous" | "signal">;
@@ -31,7 +31,7 @@ export function copiesOf(
 /** Finds what one run has saved. */
 export async function findWorkSavedBy(
   account: Account,
-  { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
+  { record, ...run }: Pick<InternalOverview, "taskId" | "leases" | "consumer" | "record">,
   { earlier, previous, signal }: WorkSearchOptions,
 ): Promise<SavedWork | undefined> {
   const { links, key } = account.access(run.consumer);
@@ -61,7 +61,11 @@ export async function findSavedWorkById(
 ): Promise<SavedWork | undefined> {
   const record = await account.host.store.load(id);
   const run = record?.run ?? (await account.access().market.run(id));
-  return findWorkSavedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
+  return findWorkSavedBy(
+    account,
+    { ...run, leases: run.leases as InternalOverview["leases"], record },
+    wanted,
+  );
 }
 
 /** Tells whether a run belongs to a task's project. Release 0.1.0 stored only the user's working directory. */
@@ -71,17 +75,21 @@ export function belongsToProject({ origin }: Pick<RunRecord, "origin">, own: Ori
 }
 
 /** Returns the runs with this name that this machine ordered for a project, newest first. */
-export const projectRunsNamed = (runs: readonly RunOverview[], name: string, origin: Origin): RunOverview[] =>
+export const projectRunsNamed = (
+  runs: readonly InternalOverview[],
+  name: string,
+  origin: Origin,
+): InternalOverview[] =>
   runs.filter(
     ({ record, tasks }) =>
       tasks.length > 0 && record?.run && record.name === name && belongsToProject(record, origin),
   );
 
 export interface FoundWork {
-  readonly from: RunOverview;
+  readonly from: InternalOverview;
   readonly saved: SavedWork;
   /** A newer run that has saved files, but no checkpoint. */
-  readonly passed?: RunOverview | undefined;
+  readonly passed?: InternalOverview | undefined;
 }
 
 /**
@@ -90,7 +98,7 @@ export interface FoundWork {
  */
 export async function findNewestSavedWork(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   signal?: AbortSignal,
 ): Promise<FoundWork | undefined> {
   let files: FoundWork | undefined;
@@ -112,7 +120,7 @@ export async function findNewestSavedWork(
   return files ?? scratch;
 }
 
-function isSameScript({ record: one }: RunOverview, { record: other }: RunOverview): boolean {
+function isSameScript({ record: one }: InternalOverview, { record: other }: InternalOverview): boolean {
   const scriptOf = (record?: RunRecord) =>
     JSON.stringify([record?.run?.spec.command, record?.run?.inputs?.content]);
   return scriptOf(one) === scriptOf(other);

@@ -7,7 +7,7 @@ import { mergeSiteStatuses } from "../model/whole-status.ts";
 import { askStatus } from "../transport/status.ts";
 import type { Account } from "./account.ts";
 import { isResultGone } from "./earlier-run.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview, RunOverview } from "./overview.ts";
 import { type RunRecord, stopRequestOf } from "./record.ts";
 import { withSignedEnd } from "./steps/finish.ts";
 
@@ -28,7 +28,7 @@ export interface UnfetchedResult {
  * Tells whether a run may have a result that is not on this machine, and that no process is about to download. An
  * allowance's result is its holder's business.
  */
-function mayBeUnfetched(account: Account, run: RunOverview): boolean {
+function mayBeUnfetched(account: Account, run: InternalOverview): boolean {
   const { record, phase, state, end, supervisor, isSuperseded, allowance } = run;
   if (record?.isDelivered || supervisor !== undefined || isSuperseded || allowance !== undefined)
     return false;
@@ -42,7 +42,7 @@ function mayBeUnfetched(account: Account, run: RunOverview): boolean {
  */
 export async function findUnfetchedResults(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   signal?: AbortSignal,
 ): Promise<UnfetchedResult[]> {
   const candidates = runs.filter((run) => mayBeUnfetched(account, run));
@@ -65,7 +65,7 @@ export async function findUnfetchedResults(
 
 function askProviders(
   account: Account,
-  { consumer, leases, record }: RunOverview,
+  { consumer, leases, record }: InternalOverview,
   signal: AbortSignal | undefined,
 ): Promise<SiteStatuses> {
   const { links } = account.access(consumer);

@@ -9,6 +9,7 @@ import { taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { logFolder } from "../../src/node/log-folder.ts";
+import { fullAccountOf } from "../../src/run/account-view.ts";
 import { newRecord } from "../../src/run/phase.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { aRun, aSpec } from "../builders.ts";
@@ -64,7 +65,10 @@ describe("the orders of an account", () => {
 async function aHistory() {
   const consumer = await aConsumer();
   const stateFolder = scratchFolder();
-  const open = () => connect({ network, key: consumer.key, stateFolder });
+  const open = async () => {
+    const dekuper = await connect({ network, key: consumer.key, stateFolder });
+    return Object.assign(dekuper, { account: fullAccountOf(dekuper) });
+  };
   const { account, folder } = await open();
   const runOn = (taskId: Hex) => ({
     ...aRun({ taskId }),

@@ -6,6 +6,7 @@ import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/lo
 import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { connect } from "../../src/node/index.ts";
+import { fullAccountOf } from "../../src/run/account-view.ts";
 import type { Proposal } from "../../src/run/proposal.ts";
 import type { RunHandle } from "../../src/run/run-handle.ts";
 import { asRoot, smallDisk } from "../small-disk.ts";
@@ -39,7 +40,7 @@ describe("programs that share an account", () => {
     });
     await asked.promise;
 
-    const { clock } = other.account.host;
+    const { clock } = fullAccountOf(other).host;
     const now = clock.now.bind(clock);
     const onEvent = (event: { kind: string; doing?: string | undefined }) =>
       event.doing?.includes("has the name tuning open") && t.mock.method(clock, "now", () => now() + 121_000);
@@ -98,7 +99,7 @@ describe("programs that share an account", () => {
     await using onlooker = await open();
     await using supervisor = await open();
     // As under a controller, they cannot supervise the run.
-    for (const { account } of [launcher, onlooker])
+    for (const account of [launcher, onlooker].map(fullAccountOf))
       t.mock.method(account.host.locks, "supervise", async () => undefined);
     const seenBy = async (run: RunHandle | Promise<RunHandle>) => {
       let seen = "";

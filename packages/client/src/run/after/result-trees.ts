@@ -13,7 +13,7 @@ import { listOutputCopy } from "../../data/output-copy.ts";
 import { filesOf, mapTreeEntries, openTree, type SavedEntry, type SavedTree } from "../../data/saved-tree.ts";
 import { openResultTrees } from "../../task/sources/run-inputs.ts";
 import type { Account } from "../account.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 import type { MergedLayers, Relocations } from "./merge.ts";
 
 /** The entries to inherit, and where they go. */
@@ -37,7 +37,7 @@ export interface ResultTrees {
 /** Reads only lists of files. Returns undefined if the result is nowhere to be found. */
 export async function openResult(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal: AbortSignal,
 ): Promise<ResultTrees | undefined> {
   const remote = await openAtProviders(account, run, signal).catch((error: unknown) => {
@@ -57,7 +57,7 @@ const keeping =
 
 async function openAtProviders(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal: AbortSignal,
 ): Promise<ResultTrees | undefined> {
   if (run.isSuperseded) return undefined;
@@ -78,7 +78,7 @@ async function openAtProviders(
 
 async function openOwnCopy(
   { host }: Account,
-  { record }: RunOverview,
+  { record }: InternalOverview,
   signal: AbortSignal,
 ): Promise<ResultTrees | undefined> {
   const copy = record?.isDelivered ? await host.files.outputCopy(record) : undefined;

@@ -4,6 +4,7 @@ import type { TaskWarning } from "@dekuper/protocol";
 import { type AnsweredExposure, mergeHolders } from "../../model/exposure.ts";
 import { secretLabelsOf } from "../../task/env/credentials.ts";
 import type { Account } from "../account.ts";
+import { recordIn } from "../overview.ts";
 import type { Proposal } from "../proposal.ts";
 import type { RunRecord } from "../record.ts";
 import type { StartingPoint } from "../starting-point.ts";
@@ -33,7 +34,7 @@ async function traceProposal(
   { signal, managed }: RunOptions,
 ): Promise<{ readonly files: LoadedFiles[]; readonly judged: LoadedFiles[] }> {
   const context = { account, access, signal };
-  const earlier = { resumes: resumes?.record?.id ?? resumes?.taskId, reuses: proposal.warm?.run.record?.id };
+  const earlier = { resumes: resumes?.record?.id ?? resumes?.taskId, reuses: proposal.warm?.run.local?.id };
   const offers = managed || secretLabelsOf(task).length === 0 ? [] : chosenOf(proposal);
   const [files, ...caches] = await Promise.all([
     traceStartingFiles(context, task, earlier),
@@ -55,7 +56,7 @@ export async function consentToProposal(
   const { access, task, proposal } = start;
   const { confirmSecrets, trustSaved, signal } = options;
   // A kept machine is reused only with the same secrets.
-  const kept = proposal.warm?.run.record?.exposures?.filter(({ answer }) => answer === "agreed") ?? [];
+  const kept = recordIn(proposal.warm?.run)?.exposures?.filter(({ answer }) => answer === "agreed") ?? [];
   let answers: readonly AnsweredExposure[] = [...given, ...kept];
   const context: ConsentContext = {
     account,

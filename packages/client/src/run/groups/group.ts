@@ -10,7 +10,7 @@ import { folderOf } from "@dekuper/project/files";
 import { DekuperError } from "@dekuper/protocol";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { describeTrial, type TrialValues } from "../../task/trials.ts";
-import type { RunOverview } from "../overview.ts";
+import { type InternalOverview, type RunOverview, recordIn } from "../overview.ts";
 import type { RunRecord, Trial } from "../record.ts";
 import { isLead } from "../roles/members.ts";
 import { belongsToProject } from "../saved-work.ts";
@@ -44,34 +44,34 @@ export interface GroupMember {
   readonly cost: bigint;
 }
 
-export type TrialRun = RunOverview & { readonly record: RunRecord & { readonly trial: Trial } };
+export type TrialRun = InternalOverview & { readonly record: RunRecord & { readonly trial: Trial } };
 
-export const isTrialRun = (run: RunOverview): run is TrialRun => run.record?.trial !== undefined;
+export const isTrialRun = (run: InternalOverview): run is TrialRun => run.record?.trial !== undefined;
 
 /** When a command last asked for a run, in Unix milliseconds. A repeated sweep asks for the trials that it keeps. */
-export const lastSubmittedAt = ({ record, orderedAt }: RunOverview): number =>
+export const lastSubmittedAt = ({ record, orderedAt }: InternalOverview): number =>
   record?.trial?.submittedAt ?? record?.createdAt ?? orderedAt * 1000;
 
-export const newestFirst = (one: RunOverview, other: RunOverview): number =>
+export const newestFirst = (one: InternalOverview, other: InternalOverview): number =>
   lastSubmittedAt(other) - lastSubmittedAt(one);
 
 const totalCostOf = (items: readonly { readonly cost: bigint }[]): bigint =>
   items.reduce((sum, { cost }) => sum + cost, 0n);
 
-const seatOf = ({ record }: RunOverview): number => record?.trial?.replica?.seat ?? 0;
+const seatOf = ({ record }: InternalOverview): number => record?.trial?.replica?.seat ?? 0;
 
 /** Combines the runs of one group into its members, in the order of their numbers. */
 export function groupOf(
   name: string,
-  runs: readonly RunOverview[],
-  valuesOf: (run: RunOverview) => TrialValues = ({ record }) => record?.trial?.values ?? {},
+  runs: readonly InternalOverview[],
+  valuesOf: (run: RunOverview) => TrialValues = ({ local }) => local?.trial?.values ?? {},
 ): RunGroup {
   // Up to release 0.5.0, a name could get other values.
-  const keyOf = (run: RunOverview): string =>
+  const keyOf = (run: InternalOverview): string =>
     [run.name, ...describeTrial(valuesOf(run)).toLowerCase().split(" ").sort()].join(" ");
   const members = [...Map.groupBy(runs.toSorted(newestFirst), keyOf).values()]
     .map((attempts): GroupMember => {
-      const run = attempts.find(({ isActive }) => isActive) ?? (attempts[0] as RunOverview);
+      const run = attempts.find(({ isActive }) => isActive) ?? (attempts[0] as InternalOverview);
       return { run, values: valuesOf(run), cost: totalCostOf(attempts) };
     })
     .sort(
@@ -79,7 +79,7 @@ export function groupOf(
         seatOf(one) - seatOf(other) || one.name.localeCompare(other.name, "en", { numeric: true }),
     );
   const isActive = runs.some((run) => run.isActive);
-  const lead = members.find(({ run }) => isLead(run.record))?.run;
+  const lead = members.find(({ run }) => isLead(recordIn(run)))?.run;
   return { name, members, ...(lead && { lead }), cost: totalCostOf(members), isActive, outdated: [] };
 }
 
@@ -91,7 +91,7 @@ export function isInSameGroup({ record: one }: TrialRun, { record: other }: Tria
 }
 
 /** Returns the cost of a run and, if it is a trial, of that trial's other attempts in its group. */
-export function costOfAttempts(runs: readonly RunOverview[], run: RunOverview): bigint {
+export function costOfAttempts(runs: readonly InternalOverview[], run: InternalOverview): bigint {
   if (!isTrialRun(run)) return run.cost;
   const attempts = trialsNamed(runs, run.record.trial.sweep, run.record.origin).filter(
     (other) => other.name === run.name && isInSameGroup(run, other),
@@ -101,7 +101,7 @@ export function costOfAttempts(runs: readonly RunOverview[], run: RunOverview): 
 
 /** Returns the trials that a project has run under a sweep's name, newest first. */
 export const trialsNamed = (
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   name: string,
   origin: RunRecord["origin"],
 ): TrialRun[] =>
@@ -111,7 +111,7 @@ export const trialsNamed = (
     .sort(newestFirst);
 
 /** Returns the newest group of this name in each project. */
-function groupsNamed(runs: readonly RunOverview[], name: string): RunGroup[] {
+function groupsNamed(runs: readonly InternalOverview[], name: string): RunGroup[] {
   const named = runs.filter(({ sweep }) => sweep === name).filter(isTrialRun);
   const byProject = Map.groupBy(named.sort(newestFirst), ({ allowance, record: { origin } }) =>
     [allowance, origin.project ?? origin.startedIn].join("\0"),
@@ -128,9 +128,9 @@ function groupsNamed(runs: readonly RunOverview[], name: string): RunGroup[] {
  * applies one rule to both. Within a project, the newer of the two is meant, unless only the older one is still working.
  */
 export function pickRunOrGroup(
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   text: string,
-  pick: (candidates: readonly RunOverview[]) => RunOverview,
+  pick: (candidates: readonly InternalOverview[]) => InternalOverview,
   isEligible: (group: RunGroup) => boolean = () => true,
 ): RunOverview | RunGroup {
   const name = text.slice(text.indexOf("/") + 1);
@@ -140,8 +140,8 @@ export function pickRunOrGroup(
       .map((one) => [standInFor(one), one]),
   );
   if (standIns.size === 0) return pick(runs);
-  const isWorking = ({ isActive, phase }: RunOverview): boolean => isActive && phase !== "warm";
-  const supersedes = (newer: RunOverview, older: RunOverview): boolean =>
+  const isWorking = ({ isActive, phase }: InternalOverview): boolean => isActive && phase !== "warm";
+  const supersedes = (newer: InternalOverview, older: InternalOverview): boolean =>
     standIns.has(newer) !== standIns.has(older) &&
     newer.allowance === older.allowance &&
     newer.record !== undefined &&
@@ -156,9 +156,9 @@ export function pickRunOrGroup(
   return standIns.get(picked) ?? picked;
 }
 
-function standInFor({ name, members, outdated, cost }: RunGroup): RunOverview {
+function standInFor({ name, members, outdated, cost }: RunGroup): InternalOverview {
   const runs = members.map(({ run }) => run).sort(newestFirst);
-  const createdAt = lastSubmittedAt(runs[0] as RunOverview);
+  const createdAt = lastSubmittedAt(runs[0] as InternalOverview);
   const run = ([...runs, ...outdated].find(({ isActive }) => isActive) ?? runs[0]) as TrialRun;
   const record = { ...run.record, name, createdAt, trial: undefined };
   return { ...run, name, cost, record, startedAt: Math.floor(createdAt / 1000) };

@@ -1,5 +1,5 @@
 import type { AccountSigner } from "../account.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview, RunOverview } from "../overview.ts";
 import { warnOfOtherProject } from "../pick-run.ts";
 import { preferProject } from "../projects.ts";
 import type { Origin } from "../record.ts";
@@ -15,7 +15,7 @@ export async function findInputMembers(
 ): Promise<RunOverview[] | undefined> {
   const runs = await access.list();
   if (!runs.some(({ sweep }) => sweep === name)) return undefined;
-  const newest = (all: readonly RunOverview[]) =>
+  const newest = (all: readonly InternalOverview[]) =>
     preferProject(
       all.filter((run) => run.name === name),
       here,

@@ -2,7 +2,7 @@
 
 import type { Account } from "../account.ts";
 import { stableIdOf } from "../after/predecessor.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 import type { Trial } from "../record.ts";
 import { untilClosed } from "../starting-point.ts";
 import type { RunOptions } from "../submission.ts";
@@ -12,7 +12,7 @@ import type { LoadedSubmission, MatchedSweep } from "./match-trials.ts";
 /** Returns the earlier attempts that give up a trial's folder to its next one. Results of other work keep theirs. */
 export function attemptsInFolder(
   { submission: { to, results }, match }: LoadedSubmission,
-  replaced: RunOverview | undefined,
+  replaced: InternalOverview | undefined,
   { resume }: RunOptions,
 ): TrialRun[] {
   if (to === undefined || results === undefined || match === undefined) return [];

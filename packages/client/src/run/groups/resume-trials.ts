@@ -1,7 +1,7 @@
 import { DekuperError, msg, option } from "@dekuper/protocol";
 import type { Account } from "../account.ts";
 import { stableIdOf } from "../after/predecessor.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 import type { Origin } from "../record.ts";
 import { projectRunsNamed } from "../saved-work.ts";
 import { prepareResume, type StartingPoint } from "../starting-point.ts";
@@ -11,10 +11,10 @@ import type { LoadedSubmission } from "./match-trials.ts";
 
 /** Returns the runs among which to search for a task's saved work. A trial gets only its own, whatever its name once meant. */
 export function runsToResume(
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   { submission: { origin }, match }: LoadedSubmission,
   { resume, earlier, previous }: RunOptions,
-): readonly RunOverview[] {
+): readonly InternalOverview[] {
   if (match === undefined) {
     if (typeof resume === "string") refuseSweep(runs, resume, origin);
     return runs;
@@ -27,7 +27,7 @@ export function runsToResume(
   return runs.filter((run) => own.has(stableIdOf(run)));
 }
 
-function refuseSweep(runs: readonly RunOverview[], name: string, origin: Origin): void {
+function refuseSweep(runs: readonly InternalOverview[], name: string, origin: Origin): void {
   const [trial] = trialsNamed(runs, name, origin);
   const [single] = projectRunsNamed(runs, name, origin);
   if (trial === undefined || (single !== undefined && newestFirst(single, trial) < 0)) return;
@@ -40,7 +40,7 @@ function refuseSweep(runs: readonly RunOverview[], name: string, origin: Origin)
 /** Returns what each new run starts from. `first` is the first one's starting point, if that is known. */
 export async function resumeEach(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   fresh: readonly LoadedSubmission[],
   first: StartingPoint | undefined,
   options: RunOptions,

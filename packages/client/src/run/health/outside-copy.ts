@@ -3,7 +3,7 @@
 import { formatSeconds, type RunStatus } from "@dekuper/protocol";
 import { bucketCopyOf } from "../../lease/watch/copies.ts";
 import { hasRemoteController } from "../managed/control.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 
 export interface OutsideCopy {
   readonly location: "machine" | "controller" | "bucket";
@@ -12,7 +12,7 @@ export interface OutsideCopy {
   readonly step?: number | undefined;
 }
 
-type RunFacts = Pick<RunOverview, "record" | "leases">;
+type RunFacts = Pick<InternalOverview, "record" | "leases">;
 type Statuses = readonly (RunStatus | undefined)[];
 
 /** Returns the newest copy outside the provider. With several providers, it is that of the one which would lose most. */

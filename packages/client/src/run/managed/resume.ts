@@ -3,7 +3,7 @@ import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts"
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account, AccountSigner } from "../account.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 import type { RunRecord } from "../record.ts";
 import { type RunOptions, reportActivity, type Submission, shortIdOf } from "../submission.ts";
 import { bucketOf } from "./bucket.ts";
@@ -16,7 +16,7 @@ import { untilControllerEnds } from "./held.ts";
  */
 export async function requireResumable(
   account: Account,
-  from: RunOverview,
+  from: InternalOverview,
   saved: SavedWork,
   { managed, earlier, previous, signal }: RunOptions,
 ): Promise<void> {

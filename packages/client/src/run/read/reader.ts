@@ -35,7 +35,7 @@ import { rotationWarningsOf, withCurrentTrust } from "../health/current-trust.ts
 import { bucketOf } from "../managed/bucket.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview, RunOverview } from "../overview.ts";
 import { isLaunchedHere, type RunEnd, type RunRecord } from "../record.ts";
 import { hasSavedWork } from "../saved-work.ts";
 import { withSignedEnd } from "../steps/finish.ts";
@@ -73,12 +73,14 @@ export class RunReader {
   readonly run: RunOverview;
   /** The key that ordered the run, with its connections. Providers answer only that key. */
   readonly access: AccountSigner;
+  readonly #run: InternalOverview;
   readonly #account: Account;
   readonly #signal: AbortSignal;
   #workerCount: number | undefined;
 
-  constructor(account: Account, run: RunOverview, signal: AbortSignal = new AbortController().signal) {
+  constructor(account: Account, run: InternalOverview, signal: AbortSignal = new AbortController().signal) {
     this.run = run;
+    this.#run = run;
     this.access = account.access(run.consumer);
     this.#account = account;
     this.#signal = signal;
@@ -122,13 +124,13 @@ export class RunReader {
 
   /** Tells whether the run has saved anything to resume from, without asking its providers. */
   async hasSavedWork(): Promise<boolean> {
-    const { record } = this.run;
+    const { record } = this.#run;
     return record !== undefined && hasSavedWork(this.#account, record);
   }
 
   /** Returns the places that may hold the run's saves: its providers, this machine's copies and its bucket. */
   saveSources(): Pick<SavedWorkOptions, "run" | "checkpoints" | "bucket"> {
-    const { record } = this.run;
+    const { record } = this.#run;
     const { files } = this.#account.host;
     return {
       run: record?.run ?? this.run,
@@ -139,20 +141,20 @@ export class RunReader {
 
   /** Returns the folder into which the result was downloaded, unless a later run has taken it. */
   async resultFolder(): Promise<string | undefined> {
-    const { record } = this.run;
+    const { record } = this.#run;
     const copy = record?.isDelivered && (await this.#account.host.files.outputCopy(record));
     return copy && copy.salt === record.run?.spec.salt ? record.folder : undefined;
   }
 
   /** Returns the folder into which the result has gone or will go, if the host has folders. */
   destination(): string | undefined {
-    const { record } = this.run;
+    const { record } = this.#run;
     return record && (record.folder ?? this.#account.host.files.defaultFolder?.(record));
   }
 
   /** Finds the newest earlier run of the project that wrote a path which this run missed. */
   async findWriter(path: string): ReturnType<typeof findRunThatWrote> {
-    const { record } = this.run;
+    const { record } = this.#run;
     return record && findRunThatWrote(this.#account, record, path);
   }
 
@@ -167,7 +169,7 @@ export class RunReader {
   }
 
   async workerCount(): Promise<number> {
-    const { record, leases } = this.run;
+    const { record, leases } = this.#run;
     if (record?.run !== undefined) return totalWorkersOf(record.run);
     if (leases.length === 0) return 1;
     const { node, taskId, index } = leaseAt(this.run, 0);
@@ -194,7 +196,7 @@ export class RunReader {
       throw new DekuperError("USAGE", `The run has no worker ${unknown}.`, {
         hint: `Its ranks are 0 to ${workers - 1}.`,
       });
-    const launched = run.record?.run;
+    const launched = run.local?.launched;
     const earlier =
       launched && (await this.#account.host.files.earlierLogs?.(launched, access, signal, onWarning));
     for (const { rank, read } of earlier ?? [])
@@ -216,7 +218,7 @@ export class RunReader {
 
   async advice(kind: EndKind | undefined, options: SourceOptions = {}): Promise<Advice | undefined> {
     if (kind === undefined || kind === "succeeded") return undefined;
-    const { record, order, leases } = this.run;
+    const { record, order, leases } = this.#run;
     let { spec } = record?.run ?? record?.task ?? {};
     if (spec === undefined && leases[0] && !options.isLocalOnly)
       spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
@@ -314,11 +316,11 @@ export class RunReader {
   }
 
   #record(): Promise<RunRecord | undefined> {
-    return this.#account.host.store.load(this.run.record?.id ?? this.run.taskId);
+    return this.#account.host.store.load(this.#run.record?.id ?? this.run.taskId);
   }
 
   #savedOutput(): SavedOutput {
-    const { record } = this.run;
+    const { record } = this.#run;
     return (record && this.#account.host.files.savedOutput?.(record)) ?? outputInMemory(new Map());
   }
 
@@ -333,7 +335,7 @@ export class RunReader {
 
   /** @internal Reads what the pods have observed from the record, or before the result is downloaded, from the providers. */
   async incidents({ isLocalOnly }: SourceOptions = {}): Promise<readonly Incident[]> {
-    const recorded = this.run.record?.end?.incidents;
+    const recorded = this.#run.record?.end?.incidents;
     if (recorded !== undefined || isLocalOnly || this.run.isSuperseded) return recorded ?? [];
     try {
       return await fetchIncidents({ ...this.access, run: await this.current() }, this.#signal);
@@ -346,7 +348,7 @@ export class RunReader {
   /** Reads the end of the log of the worker that failed first, as far as the delivered logs show that. */
   async #failureLog(incidents: readonly Incident[], options: SourceOptions): Promise<string> {
     const first = await this.#firstLog(options, LOG_TAIL_BYTES);
-    const launched = this.run.record?.run;
+    const launched = this.#run.record?.run;
     if (launched === undefined || hasOwnError(first, incidents)) return first;
     for (let rank = 1; rank < totalWorkersOf(launched); rank++) {
       const log = (await this.#savedOutput().log?.(LOG_TAIL_BYTES, rank)) ?? "";
@@ -358,7 +360,7 @@ export class RunReader {
   /** Reads the first worker's log from the delivered result, or else from the providers. */
   async #firstLog(options: SourceOptions, lastBytes?: number): Promise<string> {
     const { isLocalOnly, isFolderMissing, onWarning } = options;
-    const { record, isSuperseded } = this.run;
+    const { record, isSuperseded } = this.#run;
     const saved = this.#savedOutput();
     if (isLocalOnly || isSuperseded || (record?.isDelivered && !isFolderMissing && saved.log))
       return (await saved.log?.(lastBytes)) ?? "";
@@ -386,7 +388,7 @@ export class RunReader {
     isInterrupted: boolean,
   ): Promise<NodeLeaseRef | undefined> {
     const account = this.#account;
-    const known = this.run.record;
+    const known = this.#run.record;
     if (known?.run === undefined) return undefined;
     // A supervisor that holds the run without following it would never record this end.
     const status = isInterrupted
@@ -412,7 +414,7 @@ export class RunReader {
 }
 
 /** Throws `WRONG_STATE` if the provider now has the logs and files of a later run on the same warm machine. */
-export function requireNotSuperseded(run: RunOverview): void {
+export function requireNotSuperseded(run: InternalOverview): void {
   if (!run.isSuperseded) return;
   const { folder } = run.record ?? {};
   throw new DekuperError("WRONG_STATE", `A later run has taken the machine of ${shortIdOf(run)}.`, {

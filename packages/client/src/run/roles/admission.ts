@@ -9,7 +9,7 @@ import { cleanUpEndedRuns, settleOrphanedOrders, unfinishedRun } from "../earlie
 import { confirmProposal, withFindings } from "../findings.ts";
 import { trialsNamed } from "../groups/group.ts";
 import { compareWork, type Namesake, namesakesOfTask, RunExists } from "../namesakes.ts";
-import type { RunOverview } from "../overview.ts";
+import { type InternalOverview, recordIn } from "../overview.ts";
 import type { Proposal } from "../proposal.ts";
 import {
   type RunOptions,
@@ -90,7 +90,7 @@ export async function admitRoles(
 /** Returns the active runs whose names the task would take, and the other active members of their groups. */
 async function findRivals(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   entries: readonly [ReplicaEntry, ...ReplicaEntry[]],
   { signal }: RunOptions,
 ): Promise<Namesake[]> {
@@ -108,13 +108,13 @@ async function findRivals(
 
 interface GroupDecision {
   readonly follows?: ReplicaRecord;
-  readonly stopped?: readonly RunOverview[];
+  readonly stopped?: readonly InternalOverview[];
   readonly isAdded?: boolean;
 }
 
 async function decide(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   entries: readonly [ReplicaEntry, ...ReplicaEntry[]],
   options: RunOptions,
 ): Promise<GroupDecision> {
@@ -130,11 +130,11 @@ async function decide(
     return isReplica(record) && (await isSameGroup(account, record, entries)) ? { follows: record } : {};
   }
   // One member stands for each group, so that the user is asked about groups.
-  const groups = [...Map.groupBy(rivals, ({ run }) => run.record?.trial?.sweepId ?? run.id).values()];
+  const groups = [...Map.groupBy(rivals, ({ run }) => run.local?.trial?.sweepId ?? run.id).values()];
   const namesakes = await Promise.all(
     groups.map(async (members): Promise<Namesake> => {
       const first = members[0] as Namesake;
-      const { record } = first.run;
+      const record = recordIn(first.run);
       if (!isReplica(record)) return first;
       return { ...first, work: (await isSameGroup(account, record, entries)) ? "same" : "changed" };
     }),
@@ -144,7 +144,7 @@ async function decide(
   const choice = typeof ifRunning === "function" ? await ifRunning(namesakes, preset) : (ifRunning ?? preset);
   if (choice === "both") return { isAdded: true };
   if (choice === "replace") return { stopped: rivals.map(({ run }) => run) };
-  const { record } = (same ?? (namesakes.length === 1 ? namesakes[0] : undefined))?.run ?? {};
+  const record = recordIn((same ?? (namesakes.length === 1 ? namesakes[0] : undefined))?.run);
   if (choice === undefined || !isReplica(record)) throw new RunExists(namesakes);
   return { follows: record };
 }

@@ -241,7 +241,7 @@ class RolesHistory {
     if (books.books.size === 0) return;
     await this.#terminal.spawn("shows the group", async (dekuper) => {
       const { lead, cost, isActive } = await dekuper.findGroup("rl");
-      const book = lead?.record && books.bookOfLead(lead.record.id);
+      const book = lead?.local && books.bookOfLead(lead.local.id);
       if (isActive) world.fail("every run comes to an end", this.#describeOpenRuns());
       if (book && cost !== books.costOf(book))
         world.fail("a group has one bill", `It shows ${cost}, and ${books.costOf(book)} was paid.`);

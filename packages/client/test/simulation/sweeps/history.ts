@@ -2,6 +2,7 @@
 import { parseTaskFile, worth } from "@dekuper/protocol";
 import { bytesFile } from "../../../src/data/sources.ts";
 import type { Dekuper } from "../../../src/run/dekuper.ts";
+import { recordIn } from "../../../src/run/overview.ts";
 import type { RunOptions, Submission } from "../../../src/run/submission.ts";
 import { prepareTask } from "../../../src/task/task.ts";
 import { taskOfTrial, trialsOf } from "../../../src/task/trials.ts";
@@ -138,10 +139,10 @@ class SweepHistory {
     await world.clock.delay(120_000);
     await this.#terminal.spawn("shows the sweep", async (dekuper) => {
       const { members, cost } = await dekuper.findGroup("train");
-      const listed = members.filter(({ run }) => !run.record?.trial?.isDropped);
+      const listed = members.filter(({ run }) => !recordIn(run)?.trial?.isDropped);
       if (
         listed.length !== wanted.length ||
-        listed.some(({ run }) => run.end?.kind !== "succeeded" || !run.record?.isDelivered)
+        listed.some(({ run }) => run.end?.kind !== "succeeded" || run.local?.download !== "done")
       )
         world.fail(
           "a sweep has each trial once",
