@@ -51,7 +51,7 @@ async function advice(
     ...own,
   } as never;
   const record = {
-    task: { budget: "2500000" },
+    budget: { amount: "2500000" },
     wishes: [],
     retries: { replace: { error: { details } } },
   };
