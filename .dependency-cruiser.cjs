@@ -107,6 +107,17 @@ module.exports = {
       },
     },
     {
+      name: "only-a-host-stores-run-records",
+      severity: "error",
+      comment:
+        "packages/client/src/run/README.md: the command and the app read views, so that the stored format can change",
+      from: { path: "^(cli|frontend|lab|devnet)/", pathNot: "^frontend/features/storage/|/test/" },
+      to: {
+        path: `^${client}/src/`,
+        pathNot: `^${client}/src/(node/)?(index\\.ts$|entries/(?!run-records\\.))`,
+      },
+    },
+    {
       name: "one-file-loads-the-plug-ins",
       severity: "error",
       from: { path: "^cli/src/", pathNot: "^cli/src/commands/plugins\\.ts$" },

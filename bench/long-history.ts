@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { connect } from "@dekuper/client/node";
 import { bytesToHex } from "viem";
 import { resultName } from "../packages/client/src/node/host/files.ts";
+import { fullAccountOf } from "../packages/client/src/run/account-view.ts";
 import { type TestAccount, type TestChain, testChainAt } from "../packages/client/test/chain.ts";
 import { acceptStrangers } from "../test/kit/consent.ts";
 import type { TestMarket } from "../test/kit/market.ts";
@@ -82,7 +83,7 @@ async function repeatRun(
 ): Promise<void> {
   say(`adding ${count} earlier runs`);
   await using dekuper = await connect({ network: chain.network, key: account.key, stateFolder });
-  const [real] = await dekuper.account.records();
+  const [real] = await fullAccountOf(dekuper).records();
   if (real?.run === undefined || real.folder === undefined) throw new Error("The run has left no record.");
   const { name, run, createdAt } = real;
   const orders = await addEarlierRuns(chain, account, count - 1, name);
@@ -90,7 +91,7 @@ async function repeatRun(
     const folder = project.path(resultName({ name, taskId }));
     cpSync(real.folder, folder, { recursive: true });
     const leases = run.leases.map((lease) => ({ ...lease, taskId }));
-    await dekuper.account.host.store.save({
+    await fullAccountOf(dekuper).host.store.save({
       ...{ ...real, id: taskId, createdAt: createdAt + at + 1, folder },
       run: { ...run, taskId, orders: [taskId], order, leases },
     });

@@ -6,6 +6,7 @@ import { connect } from "@dekuper/client/node";
 import { NetworkState } from "../../devnet/market/src/state.ts";
 import { until } from "../../oracle/test/until.ts";
 import { newSpendingKey } from "../../packages/client/src/model/keys.ts";
+import { fullAccountOf } from "../../packages/client/src/run/account-view.ts";
 import type { RunRecord } from "../../packages/client/src/run/record.ts";
 import { aRun } from "../../packages/client/test/builders.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
@@ -24,7 +25,9 @@ async function stateOf(fixture: string) {
   const found = await findNetwork(undefined, { DEKUPER_STATE: dir });
   const folder = runsFolder(dir, found.network);
   const kept = jsonOf(globSync(join(folder, "kept", "*.json"))[0] ?? "");
-  const { account } = await connect({ network: found.network, key: newSpendingKey(), stateFolder: dir });
+  const account = fullAccountOf(
+    await connect({ network: found.network, key: newSpendingKey(), stateFolder: dir }),
+  );
   return { dir, found, store: account.host.store, folder, kept, local: join(dir, "local.json") };
 }
 

@@ -17,6 +17,7 @@ import {
   totalWorkersOf,
 } from "../../packages/client/src/model/run.ts";
 import { migrateRunFiles } from "../../packages/client/src/node/older-formats/migrate-run-files.ts";
+import { fullAccountOf } from "../../packages/client/src/run/account-view.ts";
 import type { PreparedTask } from "../../packages/client/src/task/task.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { root } from "../lib/run-suite.ts";
@@ -68,7 +69,7 @@ function sharedRunsOf({ account, folder }: NodeDekuper): RunStore {
     load: async (taskId) => (await all()).find((run) => run.taskId === taskId),
     save: async (run) => {
       await runFolder(folder).save(run);
-      await migrateRunFiles(folder, account.host);
+      await migrateRunFiles(folder, fullAccountOf({ account }).host);
     },
   };
 }

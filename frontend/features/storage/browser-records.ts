@@ -1,12 +1,10 @@
 import {
-  decodeRecord,
-  encodeRecord,
   type Host,
-  isUnreadableRecord,
   OUTCOME_LOG_FORMAT,
   type RunRecord,
   recordText,
-} from "@dekuper/client/internal/storage";
+} from "@dekuper/client/internal/run-records";
+import { decodeRecord, encodeRecord, isUnreadableRecord } from "@dekuper/client/internal/storage";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { legacyStopRequestOf, readLegacyRecords } from "./older-formats/run-stores.ts";

@@ -18,6 +18,7 @@ import { decodeRun, encodeRun } from "../../../packages/client/src/model/stored-
 import { readInputs } from "../../../packages/client/src/node/inputs.ts";
 import { readInputsCopy } from "../../../packages/client/src/node/inputs-copy.ts";
 import { readOutputCopy } from "../../../packages/client/src/node/output-copy.ts";
+import { fullAccountOf } from "../../../packages/client/src/run/account-view.ts";
 import { budgetOf } from "../../../packages/client/src/run/budget.ts";
 import { compareWork } from "../../../packages/client/src/run/namesakes.ts";
 import type { RunRecord } from "../../../packages/client/src/run/record.ts";
@@ -69,7 +70,7 @@ for (const release of releases)
       const stateFolder = fixture.path("state");
       const { network } = await findNetwork(undefined, { DEKUPER_STATE: stateFolder });
       dekuper = cleanUp.use(await connect({ network, key: keyOf(fixture), stateFolder }));
-      records = await dekuper.account.host.store.all(true);
+      records = await fullAccountOf(dekuper).host.store.all(true);
       active = records.find(({ name }) => name === "active") ?? assert.fail();
     });
     after(() => cleanUp.disposeAsync());
@@ -137,7 +138,7 @@ for (const release of releases)
     });
 
     it("has the copy of an active run's checkpoint", async () => {
-      const copies = dekuper.account.host.files.checkpoints(active)(0);
+      const copies = fullAccountOf(dekuper).host.files.checkpoints(active)(0);
       const { digest } = (await copies.newest()) ?? assert.fail();
       const folder = await decrypt(keyOf(fixture), digest, (name) => copies.read(name));
       assert.deepEqual(
@@ -164,8 +165,8 @@ for (const release of releases)
       const done = records.find(({ name }) => name === "done");
       const task = await taskOf("done");
       const other = { ...task, spec: { ...task.spec, command: ["true"] } };
-      assert.equal(await compareWork(dekuper.account, done, task), "same");
-      assert.equal(await compareWork(dekuper.account, done, other), "changed");
+      assert.equal(await compareWork(fullAccountOf(dekuper), done, task), "same");
+      assert.equal(await compareWork(fullAccountOf(dekuper), done, other), "changed");
     });
 
     it("resumes an active run from the local copies, with each file in its folder", async () => {
@@ -175,7 +176,7 @@ for (const release of releases)
         (await findSavedWork({
           key,
           run,
-          ...copiesOf(dekuper.account, { ...active, folder: fixture.path("project", "active") }),
+          ...copiesOf(fullAccountOf(dekuper), { ...active, folder: fixture.path("project", "active") }),
         })) ?? assert.fail();
       const { task, facts } = await resumeTask({
         market,

@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
 import { identify } from "@dekuper/protocol/host";
 import { findNetwork } from "../../../cli/src/context/network-file.ts";
+import { fullAccountOf } from "../../../packages/client/src/run/account-view.ts";
 import { type RunRecord, stopRequestOf } from "../../../packages/client/src/run/record.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { openFixture } from "../fixture.ts";
@@ -30,7 +31,9 @@ async function stateOf(release: Release) {
     });
   const records = async (): Promise<RunRecord[]> => {
     await using dekuper = await open();
-    return (await dekuper.account.host.store.all(true)).sort((one, other) => one.id.localeCompare(other.id));
+    return (await fullAccountOf(dekuper).host.store.all(true)).sort((one, other) =>
+      one.id.localeCompare(other.id),
+    );
   };
   const files = (patterns: string[] = RUN_FILES): string[] => globSync(patterns, { cwd: folder }).sort();
   const textOf = (path: string): string => readFileSync(join(folder, path), "utf8");
@@ -93,7 +96,7 @@ describe("run files", () => {
     const { open, files, activeRecord } = await stateOf(newest);
     const { id } = (await activeRecord()) ?? assert.fail();
     await using dekuper = await open();
-    await dekuper.account.update(id, (record) => ({ ...record, name: "renamed" }));
+    await fullAccountOf(dekuper).update(id, (record) => ({ ...record, name: "renamed" }));
     assert.deepEqual(files(), []);
   });
 
@@ -103,7 +106,7 @@ describe("run files", () => {
     const { id, run = assert.fail() } = (await activeRecord()) ?? assert.fail();
     await using dekuper = await open();
     const orders = [...run.orders, id, id];
-    await dekuper.account.update(id, (record) => ({ ...record, run: { ...run, orders } }));
+    await fullAccountOf(dekuper).update(id, (record) => ({ ...record, run: { ...run, orders } }));
     edit(active, () => ({ orders: [...run.orders, LATER_ORDER] }));
     edit(`kept/${active}`, () => ({ follower: undefined }));
     assert.deepEqual((await activeRecord())?.run?.orders, orders);

@@ -2,8 +2,10 @@
  * Dekuper versions up to 0.2.0 spread each run's data over several stores. This module converts that data into run records
  * when it is read. The old data is never modified, so it serves as its own backup.
  */
+
+import { decodeRun, newRecord, type RunRecord } from "@dekuper/client/internal/run-records";
 import { describeEnd, endKindOf, type Run } from "@dekuper/client/internal/runs";
-import { decodeRun, isUnreadableRecord, newRecord, type RunRecord } from "@dekuper/client/internal/storage";
+import { isUnreadableRecord } from "@dekuper/client/internal/storage";
 import type { TrialValues } from "@dekuper/client/internal/tasks";
 import { DekuperError, type EndReason, type ResultStatement, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";

@@ -19,6 +19,7 @@ import { withOfferedRepairHosts } from "../lease/order/repair-hosts.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
+import { fullAccountOf } from "../run/account-view.ts";
 import { Dekuper } from "../run/dekuper.ts";
 import { findInputMembers } from "../run/groups/input-members.ts";
 import { describeTakeover } from "../run/managed/control.ts";
@@ -126,7 +127,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { after } = options;
   const before =
     after?.folder === folder && hasSameKeysAndNetwork(after.account.signers, own, network)
-      ? after.account
+      ? fullAccountOf(after)
       : undefined;
   if (before === undefined) await after?.close();
   const signerOf = (key: SpendingKey): Signer => {
@@ -159,7 +160,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
     { signerOf, store: logStore },
     { folder, index, env, unfollow },
   );
-  if (before !== undefined) dekuper.account.checkedBy(before);
+  if (before !== undefined) fullAccountOf(dekuper).checkedBy(before);
   return dekuper;
 }
 
@@ -217,7 +218,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     this.index = index;
     this.#env = env;
     this.#unfollow = unfollow;
-    this.copies = new LocalCopies(this.account, folder);
+    this.copies = new LocalCopies(this.fullAccount, folder);
   }
 
   /**
@@ -305,7 +306,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   }
 
   get #projects(): KnownProjects {
-    return { path: join(this.folder, "projects", "names.json"), records: () => this.account.records() };
+    return { path: join(this.folder, "projects", "names.json"), records: () => this.fullAccount.records() };
   }
 
   /** @internal */
@@ -358,7 +359,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
     const origin = { ...originOf(path), ...(again && { again }), ...(derivedName && { derivedName }) };
     const pick = runPickerFor(origin, options);
-    const access = { ...accessOptionsOf(options), records: () => this.account.records() };
+    const access = { ...accessOptionsOf(options), records: () => this.fullAccount.records() };
     return {
       origin,
       to: to && resolve(to),

@@ -13,6 +13,7 @@ import { returnAllowance } from "../account/allowance-return.ts";
 import { moveBalance } from "../account/move-balance.ts";
 import { type PresignedFolder, presignedBucket } from "../data/presigned-bucket.ts";
 import { Account } from "../run/account.ts";
+import { fullAccountOf } from "../run/account-view.ts";
 import type { HostFiles } from "../run/host.ts";
 import {
   BRIEF_FORMAT,
@@ -54,7 +55,7 @@ export async function runController(options: {
   const stateFolder = join(work, CONTROLLER_PATHS.state);
   const [key, ...formerKeys] = keysOfBrief(brief);
   await using dekuper = await connect({ network, key, formerKeys, stateFolder, env });
-  const { host, signers } = dekuper.account;
+  const { host, signers } = fullAccountOf(dekuper);
   const inputs = new Map<number, Promise<SourceFolder>>();
   const disk = new ControllerDisk(stateFolder, brief.roomBytes);
   const { login, expiresAt = 0 } = brief.bucket ?? {};

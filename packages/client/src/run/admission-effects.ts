@@ -14,7 +14,7 @@ import { reopenLostRun } from "./earlier-run.ts";
 import type { LoadedSubmission } from "./groups/match-trials.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
-import type { RunOverview } from "./overview.ts";
+import { type InternalOverview, recordIn } from "./overview.ts";
 import { newRecord } from "./phase.ts";
 import { otherProjectOf } from "./projects.ts";
 import type { Proposal } from "./proposal.ts";
@@ -48,7 +48,7 @@ export async function requireFolder(
 /** Stops the runs that new ones replace, and waits until their output is saved. */
 export async function stopReplaced(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   options: RunOptions,
 ): Promise<void> {
   if (runs.length === 0) return;
@@ -72,7 +72,7 @@ export async function stopReplaced(
 export async function followExistingRun(
   account: Account,
   { submission, task }: LoadedSubmission,
-  decision: AdmissionDecision & { follows: RunOverview },
+  decision: AdmissionDecision & { follows: InternalOverview },
   options: RunOptions,
   sweep: SweepPlan | undefined,
 ): Promise<RunHandle> {
@@ -150,8 +150,8 @@ export async function recordNewRun(
         ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),
       },
       resumes: resumes && (resumes.record?.id ?? resumes.taskId),
-      reuses: warm?.run.record?.id,
-      round: warm && (warm.run.record?.round ?? 1) + 1,
+      reuses: warm?.run.local?.id,
+      round: warm && (recordIn(warm.run)?.round ?? 1) + 1,
       folder: to,
       ...managed,
     }),

@@ -8,7 +8,7 @@ import type { Account } from "./account.ts";
 import { SECRET_RETENTION_SECONDS } from "./expiry.ts";
 import { compareWork } from "./namesakes.ts";
 import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { requireStage, stopRequestOf } from "./record.ts";
 import type { RecordSelector } from "./record-heads.ts";
 import { belongsToProject, hasSavedWork, MAX_SEARCHED_RUNS } from "./saved-work.ts";
@@ -26,7 +26,7 @@ export function listRelevantRuns(
   entries: readonly { readonly submission: Submission; readonly task: PreparedTask }[],
   { resume }: RunOptions,
   isStrict: boolean,
-): Promise<RunOverview[]> {
+): Promise<InternalOverview[]> {
   if (resume || entries.some(({ submission }) => submission.trial)) return account.list(isStrict);
   const choose: RecordSelector = (heads) =>
     entries.flatMap(({ submission, task }) => {
@@ -44,7 +44,7 @@ export function listRelevantRuns(
 /** Waits until any first orders left pending by killed processes are mined or expire. Returns true if there were any. */
 export async function settleOrphanedOrders(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   signal?: AbortSignal,
 ): Promise<boolean> {
   const orphans = runs.filter(
@@ -64,10 +64,10 @@ export async function settleOrphanedOrders(
  */
 export async function unfinishedRun(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   task: PreparedTask,
   signal?: AbortSignal,
-): Promise<{ readonly run: RunOverview; readonly is: "undelivered" | "lost" } | undefined> {
+): Promise<{ readonly run: InternalOverview; readonly is: "undelivered" | "lost" } | undefined> {
   // A host without `deliver` has no results to deliver, and keeps no persistent copies.
   if (account.host.files.deliver === undefined) return undefined;
   const run = runs.find(
@@ -93,7 +93,7 @@ export async function unfinishedRun(
 }
 
 /** Tells whether a run's result can no longer be downloaded. */
-export const isResultGone = (account: Account, { endedAt, record }: RunOverview): boolean =>
+export const isResultGone = (account: Account, { endedAt, record }: InternalOverview): boolean =>
   account.now() > (endedAt ?? account.now()) + KEPT_SECONDS ||
   PERMANENT_DELIVERY_ERRORS.test(record?.retries.deliver?.error.code ?? "");
 
@@ -103,7 +103,7 @@ const PERMANENT_DELIVERY_ERRORS = /^(NOT_FOUND|BLOB_|RESULT_INVALID|WRONG_STATE)
 /** Reopens the record of a lost run, so that its supervisor searches for providers. `task` restores its secrets. */
 export async function reopenLostRun(
   account: Account,
-  { record, leases }: RunOverview,
+  { record, leases }: InternalOverview,
   task: PreparedTask,
 ): Promise<void> {
   const { id, consumer } = requireStage("launched", record);
@@ -117,7 +117,7 @@ export async function reopenLostRun(
 }
 
 /** Deletes the secrets and inputs of runs that ended unsupervised, or that an earlier release closed. */
-export async function cleanUpEndedRuns(account: Account, runs: readonly RunOverview[]): Promise<void> {
+export async function cleanUpEndedRuns(account: Account, runs: readonly InternalOverview[]): Promise<void> {
   for (const { record, phase, supervisor, endedAt = account.now() } of runs) {
     if (record?.run === undefined || phase !== "ended" || supervisor !== undefined) continue;
     const isDue = record.isClosed

@@ -4,7 +4,7 @@ import { asFirstRelease } from "../task/older-formats/first-release.ts";
 import { isSameWork } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
-import type { RunOverview } from "./overview.ts";
+import { type InternalOverview, type RunOverview, recordIn } from "./overview.ts";
 import { isOutsideScope, type Named, otherProjectOf } from "./projects.ts";
 import { labelOf, type RunRecord } from "./record.ts";
 import { revealSharedSecrets } from "./secrets.ts";
@@ -23,13 +23,16 @@ export interface Namesake {
 export type IfRunningChoice = "follow" | "replace" | "both";
 
 /** Tells whether a run has this name, allowing for the fact that the chain truncates long names. */
-export function hasName({ name: own, record }: Pick<RunOverview, "name" | "record">, name: string): boolean {
+export function hasName(
+  { name: own, record }: Pick<InternalOverview, "name" | "record">,
+  name: string,
+): boolean {
   if (record !== undefined && record.foreign === undefined) return own === name;
   return labelOf(own) === labelOf(name);
 }
 
 /** Returns the active runs with this name, whichever key or machine started them. */
-export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesake[] =>
+export const namesakesOf = (runs: readonly InternalOverview[], name: string): Namesake[] =>
   runs.filter((run) => run.isActive && hasName(run, name)).map((run) => ({ run, work: "unknown" }));
 
 /**
@@ -38,7 +41,7 @@ export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesak
  */
 export async function namesakesOfTask(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   { origin, trial }: Omit<Named, "name">,
   task: PreparedTask,
   signal?: AbortSignal,
@@ -46,9 +49,10 @@ export async function namesakesOfTask(
   const { name } = task.spec;
   const found: Namesake[] = [];
   for (const { run } of namesakesOf(runs, name)) {
-    const work = await compareWork(account, run.record, task, signal);
-    if (work !== "same" && isOutsideScope(run, { name, origin, trial })) continue;
-    const otherProject = otherProjectOf(run.record, origin);
+    const record = recordIn(run);
+    const work = await compareWork(account, record, task, signal);
+    if (work !== "same" && isOutsideScope({ record }, { name, origin, trial })) continue;
+    const otherProject = otherProjectOf(record, origin);
     found.push({ run, work, ...(otherProject && { otherProject }) });
   }
   return found;

@@ -16,7 +16,7 @@ import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import { ownHoldersOf } from "./consent/recorded.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { ordersIn, type RunRecord, type Trial } from "./record.ts";
 import { isSecretVariable, withTokensMasked } from "./secrets.ts";
 
@@ -144,7 +144,7 @@ export async function encryptNote(
  */
 export async function readNote(
   account: Account,
-  { record, consumer, leases: [lease], order }: RunOverview,
+  { record, consumer, leases: [lease], order }: InternalOverview,
   signal?: AbortSignal,
 ): Promise<RunNote | undefined> {
   if (record?.run !== undefined) return noteOf(account, record, record.run, 0);

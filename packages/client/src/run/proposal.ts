@@ -31,7 +31,7 @@ import { trustOf } from "../transport/trust-gate.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { ControllerProposal } from "./managed/proposal.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview, RunOverview } from "./overview.ts";
 import { requireStage } from "./record.ts";
 
 /** A waiting run is priced for this many providers, and takes whichever becomes free first. */
@@ -176,7 +176,7 @@ export async function proposeRerun(
   account: Account,
   access: AccountSigner,
   task: PreparedTask,
-  run: RunOverview,
+  run: InternalOverview,
   trust: TrustVerdict,
 ): Promise<Proposal> {
   const launched = requireStage("launched", run.record).run;
@@ -206,7 +206,7 @@ export async function proposeRerun(
 async function readAvailableFunds(
   account: Account,
   access: AccountSigner,
-  stopped: readonly RunOverview[],
+  stopped: readonly InternalOverview[],
 ): Promise<Pick<Proposal, "account" | "token">> {
   const [current] = account.signers;
   const payers = [...new Set([addressOf(current), addressOf(access)])];

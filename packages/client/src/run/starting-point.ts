@@ -17,7 +17,7 @@ import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
-import type { RunOverview } from "./overview.ts";
+import type { InternalOverview } from "./overview.ts";
 import { warnOfOtherProject } from "./pick-run.ts";
 import { otherProjectOf } from "./projects.ts";
 import { type Proposal, proposeRerun } from "./proposal.ts";
@@ -40,13 +40,13 @@ export interface StartingPoint {
   readonly access: AccountSigner;
   readonly task: PreparedTask;
   readonly resume?: ResumeSummary | undefined;
-  readonly resumes?: RunOverview | undefined;
+  readonly resumes?: InternalOverview | undefined;
 }
 
 /** Waits until a run's supervisor has delivered the result and no longer uses the run's folders. */
 export async function untilClosed(
   account: Account,
-  { record }: RunOverview,
+  { record }: InternalOverview,
   signal?: AbortSignal,
 ): Promise<void> {
   const { locks, clock } = account.host;
@@ -58,7 +58,7 @@ export async function untilClosed(
 /** Proposes reusing one of the project's kept machines. If none fits the task, it tells the user why and returns undefined. */
 export async function proposeWarmMachine(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
   options: RunOptions,
 ): Promise<(StartingPoint & { readonly proposal: Proposal }) | undefined> {
@@ -105,9 +105,9 @@ export const isMachineGone = (error: unknown): boolean =>
 /** Returns the run if its machine is ready for reuse. If its supervisor is about to fetch the result, it waits for that. */
 async function waitUntilWarm(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal?: AbortSignal,
-): Promise<RunOverview | undefined> {
+): Promise<InternalOverview | undefined> {
   if (run.phase === "warm") return run.record?.isDelivered ? run : undefined;
   if (run.supervisor === undefined) return undefined;
   const { id, run: ordered } = requireStage("launched", run.record);
@@ -123,7 +123,7 @@ async function waitUntilWarm(
 /** Prepares a task to resume from saved work, or to start from scratch if there is none. Nothing is written or ordered. */
 export async function prepareResume(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
   options: RunOptions,
 ): Promise<StartingPoint> {
@@ -194,14 +194,19 @@ export async function prepareResume(
 }
 
 const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";
-const whyNothingSaved = ({ record, end }: RunOverview): string =>
+const whyNothingSaved = ({ record, end }: InternalOverview): string =>
   record?.run?.spec.skipsFinalCheckpoint && end?.kind === "succeeded"
     ? "skipped its final checkpoint, and no earlier snapshot is left"
     : NOTHING_SAVED_TEXT;
-const nothingSavedMessage = (run: RunOverview): string => `Run ${shortIdOf(run)} ${whyNothingSaved(run)}.`;
+const nothingSavedMessage = (run: InternalOverview): string =>
+  `Run ${shortIdOf(run)} ${whyNothingSaved(run)}.`;
 
 /** Points to a run in another clone or folder of the repository, which may or may not be the same training. */
-function noEarlierRunMessage(runs: readonly RunOverview[], name: string, { origin }: Submission): string {
+function noEarlierRunMessage(
+  runs: readonly InternalOverview[],
+  name: string,
+  { origin }: Submission,
+): string {
   const nearby = runs.find(
     ({ record, tasks }) =>
       tasks.length > 0 &&
@@ -216,7 +221,7 @@ function noEarlierRunMessage(runs: readonly RunOverview[], name: string, { origi
 
 async function requireSavedWork(
   account: Account,
-  from: RunOverview,
+  from: InternalOverview,
   options: RunOptions,
 ): Promise<FoundWork> {
   const saved =
@@ -230,7 +235,7 @@ async function requireSavedWork(
 
 async function requirePreviousWork(
   account: Account,
-  from: RunOverview | undefined,
+  from: InternalOverview | undefined,
   signal?: AbortSignal,
 ): Promise<FoundWork> {
   const found = from && (await findPreviousWork(account, from, signal));
@@ -246,10 +251,10 @@ async function requirePreviousWork(
 /** Returns the run whose unfinished work a fresh start would ignore, as far as this machine knows. */
 export async function findResumableRun(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   name: string,
   { origin }: Submission,
-): Promise<RunOverview | undefined> {
+): Promise<InternalOverview | undefined> {
   for (const run of projectRunsNamed(runs, name, origin)) {
     if (run.isActive || run.end === undefined || run.end.kind === "succeeded") return undefined;
     if (run.record && (await hasSavedWork(account, run.record))) return run;

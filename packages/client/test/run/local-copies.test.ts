@@ -7,6 +7,7 @@ import type { Hex } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { LocalCopy } from "../../src/node/local-copies.ts";
 import { migrateRunFiles } from "../../src/node/older-formats/migrate-run-files.ts";
+import { fullAccountOf } from "../../src/run/account-view.ts";
 import { newRecord } from "../../src/run/phase.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { dropSupersededCheckpoints, pruneCheckpointsAtEnd } from "../../src/run/superseded.ts";
@@ -20,11 +21,13 @@ const idOf = (number: number): Hex => `0x${`${number}`.repeat(64)}`;
 
 /** An account without a chain, whose clock the test turns. */
 async function machine(t: TestContext) {
-  const { account, copies, folder } = await connect({
+  const dekuper = await connect({
     network: aNetwork(),
     key,
     stateFolder: scratchFolder(),
   });
+  const { copies, folder } = dekuper;
+  const account = fullAccountOf(dekuper);
   const began = account.now();
   const state = { day: 0, isActive: true };
   t.mock.method(account, "now", () => began + state.day * DAY);

@@ -23,7 +23,7 @@ import type { Inheritance } from "../../model/inheritance.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
-import { type RunOverview, sanitizeName } from "../overview.ts";
+import { type InternalOverview, sanitizeName } from "../overview.ts";
 import { hasSecrets } from "../secrets.ts";
 import { Claims, mergeLayers, podPathOf, type Relocations } from "./merge.ts";
 import { omissionsOf, warningAbout } from "./omissions.ts";
@@ -263,7 +263,7 @@ export async function attachTrees<Task extends PreparedTask>(
   return { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)), borrowed };
 }
 
-function filesGoneError(run: RunOverview): DekuperError {
+function filesGoneError(run: InternalOverview): DekuperError {
   const { folder } = run.record ?? {};
   return new DekuperError(
     "INPUT_MISSING",

@@ -12,7 +12,7 @@ import type { Account } from "../account.ts";
 import { findRunByNameOrId } from "../find-run.ts";
 import { isGroup, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
 import { hasName } from "../namesakes.ts";
-import { overviewOf, type RunOverview } from "../overview.ts";
+import { type InternalOverview, overviewOf, recordIn } from "../overview.ts";
 import { preferProject } from "../projects.ts";
 import type { Origin, RunEnd, RunRecord } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
@@ -20,15 +20,15 @@ import { revealSharedSecrets } from "../secrets.ts";
 import { type Submission, shortIdOf } from "../submission.ts";
 
 export interface Ancestor {
-  readonly run: RunOverview;
+  readonly run: InternalOverview;
   /** Missing if another machine ordered the run, and its provider no longer has it. */
   readonly spec: TaskSpec | undefined;
 }
 
 /** Unlike `id`, this does not change when a waiting run is ordered. */
-export const stableIdOf = ({ record, taskId }: RunOverview): Hex => record?.id ?? taskId;
+export const stableIdOf = ({ record, taskId }: InternalOverview): Hex => record?.id ?? taskId;
 
-export const describeRun = (run: RunOverview): string => `${run.name} (${shortIdOf(run)})`;
+export const describeRun = (run: InternalOverview): string => `${run.name} (${shortIdOf(run)})`;
 
 /** Tells whether a run comes from the same repository. Its steps may lie in different folders. */
 export const sharesRepository = (record: Pick<RunRecord, "origin">, origin: Origin): boolean =>
@@ -37,13 +37,13 @@ export const sharesRepository = (record: Pick<RunRecord, "origin">, origin: Orig
 /** Returns the newest run with this name, preferring those of the task's repository, or else the run with this id. */
 export function pickPredecessor(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   named: string,
   task: PreparedTask,
   origin: Origin,
-): RunOverview {
+): InternalOverview {
   // `main.py train` and `main.py test` have the same name, and a second try of the test must not follow the first.
-  const isEarlierTry = ({ record, end, isActive, name }: RunOverview): boolean => {
+  const isEarlierTry = ({ record, end, isActive, name }: InternalOverview): boolean => {
     if (name !== task.spec.name || record?.task?.after !== named || end?.kind === "succeeded") return false;
     const { command } = revealSharedSecrets(record.task, task, account.access(record.consumer).key).spec;
     return !isActive || command.join("\0") === task.spec.command.join("\0");
@@ -63,23 +63,23 @@ export function pickPredecessor(
 export interface Predecessors {
   /** For a group, a digest of its members' ids. */
   readonly id: Hex;
-  readonly runs: readonly RunOverview[];
+  readonly runs: readonly InternalOverview[];
   readonly isGroup: boolean;
   /** Members that have not succeeded, and that the group's last submission did not ask for. */
-  readonly dropped?: readonly RunOverview[];
+  readonly dropped?: readonly InternalOverview[];
 }
 
 /** Like `pickPredecessor`, but the name may mean a group. */
 export function pickPredecessors(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   named: string,
   task: PreparedTask,
   { origin, trial }: Pick<Submission, "origin" | "trial">,
 ): Predecessors {
   // A repeated sweep must not follow itself.
   const isOther = ({ name, members }: RunGroup): boolean =>
-    name !== trial?.sweep || members.every(({ run }) => run.record?.task?.after !== named);
+    name !== trial?.sweep || members.every(({ run }) => recordIn(run)?.task?.after !== named);
   const found = pickRunOrGroup(
     runs,
     named,
@@ -87,7 +87,7 @@ export function pickPredecessors(
     isOther,
   );
   if (!isGroup(found)) return { id: stableIdOf(found), runs: [found], isGroup: false };
-  const all = found.members.map(({ run }) => run);
+  const all: InternalOverview[] = found.members.map(({ run }) => run);
   const dropped = all.filter(
     ({ record, end }) => record?.trial?.isDropped && end && end.kind !== "succeeded",
   );
@@ -105,17 +105,17 @@ export async function loadPredecessors(
 }
 
 export function describePredecessors({ runs, isGroup }: Predecessors): string {
-  const [first] = runs as [RunOverview];
+  const [first] = runs as [InternalOverview];
   return isGroup
     ? `${first.sweep} (${runs.length} trial${runs.length === 1 ? "" : "s"})`
     : describeRun(first);
 }
 
 /** Unix time, milliseconds. */
-export const submittedAt = ({ record, orderedAt }: RunOverview): number =>
+export const submittedAt = ({ record, orderedAt }: InternalOverview): number =>
   record?.createdAt ?? orderedAt * 1000;
 
-export async function loadRun(account: Account, id: Hex): Promise<RunOverview> {
+export async function loadRun(account: Account, id: Hex): Promise<InternalOverview> {
   const record = await account.host.store.load(id);
   if (record !== undefined) return account.overview(record);
   const order = await account.access().market.run(id);
@@ -125,7 +125,7 @@ export async function loadRun(account: Account, id: Hex): Promise<RunOverview> {
 /** Returns false while a run is still going. Throws `WRONG_STATE` if it has ended without success. */
 export async function hasSucceeded(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { supervisor, isActive, record, leases } = run;
@@ -164,7 +164,7 @@ export async function hasSucceeded(
 /** Returns some runs, after all that they have inherited from, oldest first. */
 export async function ancestryOf(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   signal: AbortSignal,
 ): Promise<Ancestor[]> {
   const own = await Promise.all(runs.map(async (run) => ({ run, spec: await specOf(account, run, signal) })));
@@ -198,7 +198,7 @@ async function earlierRunsOf(
 
 async function specOf(
   account: Account,
-  { record, consumer, leases: [lease], order }: RunOverview,
+  { record, consumer, leases: [lease], order }: InternalOverview,
   signal: AbortSignal,
 ): Promise<TaskSpec | undefined> {
   const known = (record?.run ?? record?.task)?.spec;
@@ -210,7 +210,10 @@ async function specOf(
 }
 
 /** Returns the unfinished runs that a task waits for, directly or not. */
-export function awaitedRuns(runs: readonly RunOverview[], spec: TaskSpec | undefined): RunOverview[] {
+export function awaitedRuns(
+  runs: readonly InternalOverview[],
+  spec: TaskSpec | undefined,
+): InternalOverview[] {
   const ids = new Set(inheritedIdsOf(spec ?? {}));
   const awaited = runs.filter((run) => ids.has(stableIdOf(run)) && run.isActive && run.phase !== "warm");
   return [...new Set(awaited.flatMap((run) => [run, ...awaitedRuns(runs, run.record?.task?.spec)]))];

@@ -13,7 +13,7 @@ import type { Account, AccountSigner } from "../account.ts";
 import { hasSucceeded } from "../after/predecessor.ts";
 import { isResultGone, unfinishedRun } from "../earlier-run.ts";
 import { compareWork } from "../namesakes.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 import { stopRequestOf } from "../record.ts";
 import type { RunOptions, Submission } from "../submission.ts";
 import { isInSameGroup, type TrialRun, trialsNamed } from "./group.ts";
@@ -55,7 +55,7 @@ type TrialSubmission = Submission & { readonly trial: NonNullable<Submission["tr
 /** Gives each trial its number, name and folder, and finds the run that has done its work. It changes nothing. */
 export async function matchTrials(
   account: Account,
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   loaded: readonly LoadedSubmission[],
   options: RunOptions,
 ): Promise<MatchedSweep> {

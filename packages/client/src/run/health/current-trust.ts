@@ -5,13 +5,13 @@ import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { Account } from "../account.ts";
 import { exposedBy } from "../consent/recorded.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 
 /** Lets the runs of one list share their reads. */
 const ENDORSEMENT_MAX_AGE_MS = 2_000;
 
 /** Returns the choice by which to judge a run's nodes. Another machine's run may have admitted anyone, so only blocks count. */
-export function recordedChoiceOf({ record }: Pick<RunOverview, "record">): ProviderChoice | undefined {
+export function recordedChoiceOf({ record }: InternalOverview): ProviderChoice | undefined {
   const isKnown = record?.run !== undefined && (record.task !== undefined || record.controller === undefined);
   return isKnown ? record.run?.choice : { trust: "anyone" };
 }
@@ -20,7 +20,7 @@ export function recordedChoiceOf({ record }: Pick<RunOverview, "record">): Provi
  * Adds a condition for each billed node that has lost trust. A run's supervisor records these too, but a kept
  * machine has none, and a controller learns of a change only when it is polled.
  */
-export async function withCurrentTrust(account: Account, run: RunOverview): Promise<RunOverview> {
+export async function withCurrentTrust(account: Account, run: InternalOverview): Promise<InternalOverview> {
   if (!run.isActive) return run;
   const { taskId, record, controller, conditions } = run;
   const judge = async (lease: NodeLeaseRef, choice: ProviderChoice | undefined): Promise<Condition[]> => {
@@ -48,7 +48,7 @@ export async function withCurrentTrust(account: Account, run: RunOverview): Prom
  * Names the secrets to rotate for each node that a run has left, and that is revoked or blocked. A condition ends with its lease,
  * but the node still knows the secrets. An endorsement that has merely expired is no reason.
  */
-export async function rotationWarningsOf(account: Account, run: RunOverview): Promise<string[]> {
+export async function rotationWarningsOf(account: Account, run: InternalOverview): Promise<string[]> {
   const launched = run.record?.run;
   if (launched === undefined || exposedBy(launched).length === 0) return [];
   const nodes = new Set([...(launched.former ?? []), ...launched.leases].map(({ node }) => node));

@@ -21,7 +21,7 @@ import { encodeUserTrust } from "../../model/user-trust.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
-import { type RunOverview, sanitizeName } from "../overview.ts";
+import { type InternalOverview, type RunOverview, sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
 import {
   isOpenRequest,
@@ -190,7 +190,7 @@ export class Controllers {
    * Waits until the controllers of these freshly listed runs would apply this machine's trust settings even in a new pod.
    * Returns the runs for which that is not confirmed.
    */
-  async awaitTrust(runs: readonly RunOverview[], signal?: AbortSignal): Promise<RunOverview[]> {
+  async awaitTrust(runs: readonly InternalOverview[], signal?: AbortSignal): Promise<RunOverview[]> {
     const { clock } = this.#owner.host;
     const managed = runs.filter(({ record }) => record && hasRemoteController(record));
     const groups = [...Map.groupBy(managed, ({ record }) => record?.controller?.allowance).values()];

@@ -9,7 +9,7 @@ import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
 import { rotationWarningsOf } from "../health/current-trust.ts";
 import { type OutsideCopy, outsideCopyOf } from "../health/outside-copy.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview, RunOverview } from "../overview.ts";
 import { hasSavedWork } from "../saved-work.ts";
 
 /**
@@ -39,7 +39,7 @@ const STATUS_TIMEOUT_MS = 8_000;
 
 export async function readDetails(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   signal?: AbortSignal,
 ): Promise<RunDetails> {
   const { links } = account.access(run.consumer);
@@ -85,7 +85,7 @@ export async function readDetails(
 }
 
 /** A download that has been given up has no condition. */
-function diskWarnings({ record, conditions }: RunOverview): RunDetails["warnings"] {
+function diskWarnings({ record, conditions }: InternalOverview): RunDetails["warnings"] {
   if (conditions.some(({ code }) => code === "DISK_FULL")) return [];
   const error = record?.isDelivered ? undefined : record?.retries.deliver?.error;
   return error?.code === "DISK_FULL"
@@ -95,7 +95,7 @@ function diskWarnings({ record, conditions }: RunOverview): RunDetails["warnings
 
 async function canResume(
   account: Account,
-  run: RunOverview,
+  run: InternalOverview,
   status: RunStatus | undefined,
 ): Promise<boolean> {
   const { record, allowance } = run;
@@ -108,7 +108,7 @@ async function canResume(
 
 /** Says how to reach a run at a node of another protocol number, unless a condition does or the result is here. */
 function protocolWarnings(
-  { conditions, record }: RunOverview,
+  { conditions, record }: InternalOverview,
   answers: readonly PromiseSettledResult<unknown>[],
 ): RunDetails["warnings"] {
   const errors: unknown[] = answers.map((answer) => answer.status === "rejected" && answer.reason);

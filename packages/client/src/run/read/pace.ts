@@ -10,7 +10,7 @@ import {
 } from "@dekuper/protocol";
 import { budgetAfter } from "../../model/budget.ts";
 import { budgetOf, hasDefaultBudget } from "../budget.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 
 /** How fast a run advances. Amounts are in token base units, without a controller's cost, and times are Unix times. */
 export interface Pace {
@@ -54,7 +54,7 @@ const UNKNOWN_ENDS = {
 } as const;
 
 type PacedRun = Pick<
-  RunOverview,
+  InternalOverview,
   "phase" | "ratePerHour" | "cost" | "atMost" | "timeLimitAt" | "controller" | "record"
 >;
 

@@ -1,7 +1,7 @@
 import { budgetAfter } from "../../model/budget.ts";
 import { budgetOf, hasDefaultBudget } from "../budget.ts";
 import type { ExtensionProposal } from "../extension.ts";
-import type { RunOverview } from "../overview.ts";
+import type { InternalOverview } from "../overview.ts";
 
 type Confirm = (proposal: ExtensionProposal) => Promise<void>;
 
@@ -10,7 +10,7 @@ type Confirm = (proposal: ExtensionProposal) => Promise<void>;
  * unless all can be priced.
  */
 export async function confirmTogether<Result>(
-  runs: readonly RunOverview[],
+  runs: readonly InternalOverview[],
   confirm: Confirm,
   extensions: readonly ((agree: Confirm) => Promise<Result>)[],
 ): Promise<Result[]> {
@@ -35,7 +35,10 @@ export async function confirmTogether<Result>(
   return Promise.all(started.map(({ done }) => done));
 }
 
-function totalOf(runs: readonly RunOverview[], proposals: readonly ExtensionProposal[]): ExtensionProposal {
+function totalOf(
+  runs: readonly InternalOverview[],
+  proposals: readonly ExtensionProposal[],
+): ExtensionProposal {
   const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
   const more = sum(proposals.map((one) => one.more));
   const margin = sum(proposals.map((one) => one.margin));

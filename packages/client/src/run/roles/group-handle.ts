@@ -67,8 +67,8 @@ export class GroupHandle extends RunHandle {
     const runs = await Promise.all([this, ...this.replicas].map((member) => member.overview()));
     // A group has not succeeded while a replica's result is still at its provider.
     for (const [at, replica] of ((await this.#following) ?? []).entries()) {
-      const { end, record } = runs[at + 1] ?? {};
-      const isOwed = end?.outcome !== undefined && !record?.isDelivered;
+      const { end, local } = runs[at + 1] ?? {};
+      const isOwed = end?.outcome !== undefined && local?.download !== "done";
       if (replica.status === "rejected" && isOwed && !result.end.isFailure) throw replica.reason;
     }
     return { ...result, group: groupOf(result.run.sweep ?? result.run.name, runs) };

@@ -20,6 +20,7 @@ import { budgetOf } from "../budget.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
 import { encryptNote } from "../note.ts";
+import type { InternalOverview } from "../overview.ts";
 import { isOutsideScope } from "../projects.ts";
 import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
 import { runsReusing } from "../record-heads.ts";
@@ -77,9 +78,11 @@ export async function findLaunch(
   const offers = submitted?.offers ?? (await offersFor(context, task));
   const guard = async (): Promise<void> => {
     const recent = record.terms?.isAdded ? [] : await account.listRecent();
-    const active = namesakesOf(recent, record.name).filter(({ run }) => !isOutsideScope(run, record));
+    const active = namesakesOf(recent, record.name).filter(
+      ({ run }) => !isOutsideScope({ record: run.local }, record),
+    );
     // Later runs from this machine have passed the same check. An earlier run may have ordered during this run's admission.
-    const others = active.filter(({ run: { record: other, state } }) =>
+    const others = active.filter(({ run: { record: other, state } }: { run: InternalOverview }) =>
       other?.terms === undefined
         ? other?.id !== record.id
         : other.createdAt < record.createdAt && (state === "running" || other.pending),

@@ -2,8 +2,10 @@ import { isDekuperError, PROTOCOL, parseTaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
+import { fullAccountOf } from "../../../src/run/account-view.ts";
 import { Dekuper } from "../../../src/run/dekuper.ts";
 import { hasRemoteController } from "../../../src/run/managed/control.ts";
+import type { InternalOverview } from "../../../src/run/overview.ts";
 import { isOpenRequest } from "../../../src/run/record.ts";
 import type { RunHandle } from "../../../src/run/run-handle.ts";
 import type { RunOptions, Submission } from "../../../src/run/submission.ts";
@@ -286,7 +288,9 @@ class ManagedHistory {
     this.#at("home", "edits the trust policy", async (dekuper, program) => {
       const runs = await dekuper.list();
       const unconfirmed = await dekuper.account.controllers.awaitTrust(runs);
-      for (const { controller, record } of runs.filter((run) => !unconfirmed.includes(run))) {
+      for (const { controller, record } of runs.filter(
+        (run) => !unconfirmed.includes(run),
+      ) as InternalOverview[]) {
         if (!controller || !record || !hasRemoteController(record)) continue;
         program.note("has the controller's confirmation", "block confirmed by a controller");
         this.#bind(controller.taskId, blocked);
@@ -350,10 +354,10 @@ class ManagedHistory {
   }
 
   #stop(now: boolean): Program {
-    return this.#onRun(now ? "stops at once" : "stops", async (run, program) => {
+    return this.#onRun(now ? "stops at once" : "stops", async (run, program, dekuper) => {
       await run.stop({ now, patienceMs: PATIENCE_MS });
       program.note("has stopped the run", "stopped");
-      this.#invariants.onStopped(await run.record());
+      this.#invariants.onStopped(await fullAccountOf(dekuper).load(run.id));
     });
   }
 
@@ -419,7 +423,7 @@ class ManagedHistory {
     this.#invariants.requireEndOfStop(!now, newest.leases);
     await run.stop({ now });
     program.note(`has stopped ${newest.name}`, "stopped");
-    this.#invariants.onStopped(await run.record());
+    this.#invariants.onStopped(await fullAccountOf(dekuper).load(run.id));
   }
 
   async #close({ allowances }: Dekuper, program: Program): Promise<void> {
@@ -480,14 +484,21 @@ class ManagedHistory {
     if (!this.#followers.get(id)?.isAlive) this.#followers.set(id, this.#at("home", "supervises", work));
   }
 
-  #onRun(words: string, work: (run: RunHandle, program: Program) => Promise<unknown>): Program {
+  #onRun(
+    words: string,
+    work: (run: RunHandle, program: Program, dekuper: Dekuper) => Promise<unknown>,
+  ): Program {
     const { random } = this.#world;
     const name = this.#submissions.length > 1 ? `train-${this.#script ? 1 : random.between(1, 2)}` : "train";
     return this.#at(
       this.#script ? "home" : random.pick(["home", "away"]),
       `${words} ${name}`,
       async (dekuper, program) =>
-        work(await dekuper.attach(await dekuper.find(name, { among: ([newest]) => newest })), program),
+        work(
+          await dekuper.attach(await dekuper.find(name, { among: ([newest]) => newest })),
+          program,
+          dekuper,
+        ),
     );
   }
 
