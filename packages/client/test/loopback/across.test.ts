@@ -290,7 +290,8 @@ describe("a run at several providers", () => {
     const task = await prepare("prepaid: 2h\n", run.spec.salt);
     await rejects(
       replaceRun({ market, links, key, store: memoryRuns(), run, task }),
-      /Bea: may cost 2\.333334 dUSD in total, the budget is 1\.166667 dUSD/,
+      // The contract rounds what the first lease has cost up or down, depending on the second at which it began.
+      /Bea: may cost 2\.333334 dUSD in total, the budget is 1\.16666[78] dUSD/,
     );
   });
 });
