@@ -20,7 +20,7 @@ func TestExcludedPathsAreNeitherSavedNorRolledBack(t *testing.T) {
 	const files = "input/b input/data/a input/data/new output/new/a.part ~/data/a tmp/a"
 	p.start(2, "mkdir output/new; echo 2 | tee "+files+" >/dev/null", order)
 	p.end()
-	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}, "rollsBack": true})
+	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}})
 	p.start(3, "cat "+files+" | xargs", order)
 	equal(t, "after the rollback", p.log(), "1 2 2 2 2 2\n")
 }

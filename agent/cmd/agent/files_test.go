@@ -47,11 +47,11 @@ func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
 	next.openFrom(parts, first)
 	next.start(2, "echo 2 >>output/log; echo 2 >input/best", nil)
 	next.end()
-	next.openFrom(parts, at(0, root)) // It keeps its place, and so its newer files.
+	next.openFrom(parts, at(0, root)) // It returns to the snapshot.
 	root, parts = next.snapshot()
 	reader.openFrom(parts, at(0, root))
 	reader.start(3, "cat output/log input/best", nil)
-	equal(t, "files", reader.log(), "1\n2\n2\n")
+	equal(t, "files", reader.log(), "1\n1\n")
 	reader.openFrom(parts, at(1))
 	left, _ := os.ReadDir(reader.root.Output())
 	equal(t, "files at another place", len(left), 0)

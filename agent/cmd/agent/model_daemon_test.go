@@ -201,7 +201,6 @@ func (h *history) open(copies map[string]*folderCopy) {
 	h.attempt++
 	order := fields{
 		"seed": seed, "salt": salt, "attempt": h.attempt, "inputs": h.inputs.roots[0], "output": []string{},
-		"rollsBack": true,
 	}
 	chunks := maps.Clone(h.inputs.chunks)
 	for folder, copied := range copies {

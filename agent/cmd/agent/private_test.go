@@ -81,7 +81,7 @@ func TestRollbackAlsoRestoresHomeFolder(t *testing.T) {
 	root, chunks := p.snapshot()
 	p.start(2, "echo 22 >~/step; mkdir ~/newer; echo x >~/newer/half; echo b >>~/profile", nil)
 	p.end()
-	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}, "rollsBack": true})
+	p.openFrom(chunks, fields{"seed": seed, "salt": salt, "output": []string{root}})
 	p.start(3, "cat ~/step; ls ~", nil)
 	equal(t, "home", p.log(), "1\nprofile\nstep\n")
 }

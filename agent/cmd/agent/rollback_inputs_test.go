@@ -9,7 +9,7 @@ func TestRollbackBringsBackInputsThatTheNodeDownloaded(t *testing.T) {
 	source.end()
 	root, chunks := source.snapshot()
 	order := fields{
-		"seed": seed, "salt": salt, "output": []string{}, "rollsBack": true,
+		"seed": seed, "salt": salt, "output": []string{},
 		"trees": []fields{{"root": root, "to": "data", "seed": seed, "salt": salt}},
 	}
 	p.openFrom(chunks, order)

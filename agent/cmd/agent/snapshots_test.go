@@ -94,7 +94,6 @@ func TestARestartInTheSamePodFindsTheSnapshotAndWhatTheSetupMade(t *testing.T) {
 	p.resumeFromStep("setup")
 	p.end()
 	maps.Copy(saved.chunks, p.inputs)
-	order["rollsBack"] = true
 	saved.restore(p, order, 2)
 	p.start(2, "cat input/model input/notes input/cloned input/.venv/tool; echo output/*", nil)
 	equal(t, "files", p.log(), "whole\ninput\ncode\n2\noutput/row-1\n")

@@ -28,12 +28,10 @@ type openOrder struct {
 	Owners    []int
 	OwnShards bool
 	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
-	Output []string
-	// RollsBack makes a pod that keeps its Place return to Output too.
-	RollsBack bool
-	Place     int
-	Rank      int // In the run: see sealed.Inputs.
-	Volumes   []volumeOrder
+	Output  []string
+	Place   int
+	Rank    int // In the run: see sealed.Inputs.
+	Volumes []volumeOrder
 	// Round counts the runs in this pod. The next one gets its inputs, and empty folders for output and checkpoint.
 	Round int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
@@ -236,8 +234,8 @@ func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrde
 		return nil, ctx.Err()
 	}
 	folder := s.folders["output"]
-	isOwn, rollsBack := order.Place == s.opened.Place, order.RollsBack && s.opened.Output != nil && folder.Restorer.CanRollBack()
-	if order.Output != nil && !rollsBack && (s.opened.Output == nil || !isOwn || order.RollsBack) {
+	rollsBack := s.opened.Output != nil && folder.Restorer.CanRollBack()
+	if order.Output != nil && !rollsBack {
 		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
 		return folder.Restorer.Restore(ctx, key, s.store, order.Output)
 	}

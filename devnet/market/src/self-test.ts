@@ -8,5 +8,5 @@ export const hasFailedTest = (status: NodeStatus): boolean =>
   status.problems.some(({ reason }) => reason === "test-failed");
 
 /** Returns a line for each reason why the node does not sell, or withholds GPUs. */
-export const findingsOf = ({ problems, gpuWarnings = [] }: NodeStatus): string[] =>
+export const findingsOf = ({ problems, gpuWarnings }: NodeStatus): string[] =>
   [...problems, ...gpuWarnings].map(({ words, hint }) => `${words}. ${hint}`);

@@ -159,10 +159,8 @@ export interface StartAttemptRequest {
   readonly checkpoint?: readonly Digest[];
   /** The `NODE_RANK` that saved each tree in `checkpoint`. */
   readonly savedBy?: readonly number[] | undefined;
-  /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. A pod that takes over a rank gets its files. */
+  /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. Every pod returns to those of its rank. */
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
-  /** If true, pods that keep their rank also roll their files back to `outputs`. */
-  readonly rollsBack?: boolean;
   /** A line for the first worker's log. */
   readonly notice?: string | undefined;
   /** Names of the variables whose values the agents mask in the log. */

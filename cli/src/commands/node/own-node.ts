@@ -66,14 +66,14 @@ export async function loadOwnNode(context: CommandContext, path: string): Promis
           ? command("start")
           : `kubectl logs ${release.deployment}`,
     status: async () => {
-      const status = (await tryFetchJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
-      // Check the address, because another node may be listening on this port. A 0.1.0 daemon omits `problems`.
+      const status = (await tryFetchJson(statusUrlOf(config))) as NodeStatus | undefined;
+      // Check the address, because another node may be listening on this port.
       if (status?.node !== address) return undefined;
       const gpuWarnings =
         isWorkstation && joinedWithoutGpus(context.env)
-          ? status.gpuWarnings?.filter(({ words }) => !words.startsWith("GPUs have a price"))
+          ? status.gpuWarnings.filter(({ words }) => !words.startsWith("GPUs have a price"))
           : undefined;
-      return { problems: [], ...status, ...(gpuWarnings && { gpuWarnings }) } as NodeStatus;
+      return { ...status, ...(gpuWarnings && { gpuWarnings }) };
     },
     market: async () => {
       if (context.options.network !== undefined) return context.readMarket();

@@ -174,7 +174,7 @@ export function printDaemonStatus(
         ? "runs"
         : "runs, and takes orders";
   // A lab's members reach its private addresses.
-  const inLab = isWorkstation ? daemon?.reachability?.announce[0]?.split("/")[2] : undefined;
+  const inLab = isWorkstation ? daemon?.reachability.announce[0]?.split("/")[2] : undefined;
   printFields(out, [
     ...fields,
     ["daemon", state],
@@ -182,7 +182,7 @@ export function printDaemonStatus(
       "reached",
       inLab
         ? `at ${inLab}`
-        : daemon?.reachability && describeReachability(daemon.reachability, config.relay.use),
+        : daemon && describeReachability(daemon.reachability, config.relay.use),
     ],
     ...problems.flatMap(
       ({ words, hint }): StatusFields => [
@@ -208,7 +208,7 @@ export function printDaemonStatus(
 
 /** Describes how consumers can connect to a node: directly, through relays, or not yet. `use` is the `relay.use` setting. */
 export function describeReachability(
-  { announce, isPublic, relays }: NonNullable<NodeStatus["reachability"]>,
+  { announce, isPublic, relays }: NodeStatus["reachability"],
   use: OwnNode["config"]["relay"]["use"],
 ): string {
   if (relays.length > 0) return `through the relays at ${relays.map(shortAddress).join(" and ")}`;

@@ -60,7 +60,6 @@ export async function startAttempt(
     checkpoint,
     owners,
     ownShards,
-    rollsBack: order.rollsBack,
     volumes,
   };
   const caches = volumes.flatMap(({ folder }) => /^cache\/(.*)/.exec(folder)?.[1] ?? []);

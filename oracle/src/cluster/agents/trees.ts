@@ -20,9 +20,8 @@ export interface UnpackTreesRequest {
   /** The `NODE_RANK` responsible for each checkpoint tree. With `ownShards`, the other workers do not need its shards. */
   readonly owners?: readonly number[] | undefined;
   readonly ownShards?: boolean;
-  /** The root digest of the tree for /output, if any. Without `rollsBack`, only a pod that is new to its rank restores it. */
+  /** The root digest of the tree for /output, if any. */
   readonly output?: readonly Digest[];
-  readonly rollsBack?: boolean | undefined;
   readonly place?: number;
   /** The worker's rank in the run, which determines its share of the inputs. */
   readonly rank?: number | undefined;
