@@ -165,19 +165,16 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
 
   await founder.run("dekuper node resume");
 
-  await step("tells a member's old command to upgrade", async () => {
-    const outdated = await member.run(`${released} ${task("outdated", "true")}`, 1);
-    assert.match(outdated, /upgrade Dekuper here|Install the newest release/);
+  await step("tells a waiting run of the old command to upgrade, and keeps its place for the new one", async () => {
+    assert.match(await member.run(`timeout 150 ${released} attach waiting`, 1), /upgrade Dekuper here/);
+    assert.partialDeepStrictEqual(ticketsNow(), tickets);
+    assert.match(await member.run(`dekuper ${waiting} --wait`), /42 waited/);
+    assert.deepEqual(ticketsNow(), []);
   });
 
-  await step(
-    "starts the waiting run and resumes the drained one, once their member has upgraded",
-    async () => {
-      assert.match(await member.run("timeout 120 dekuper attach waiting"), /42 waited/);
-      assert.deepEqual(ticketsNow(), []);
-      assert.match(await member.run("dekuper run saver.yaml --resume --wait --yes"), /saved at 42/);
-    },
-  );
+  await step("resumes the drained run", async () => {
+    assert.match(await member.run("dekuper run saver.yaml --resume --wait --yes"), /saved at 42/);
+  });
 
   const service = lockHolder(serviceLockOf(files))?.pid ?? assert.fail();
   const ctr = ctrOf((await prepare()).binDir, clusterLayout(files.cluster).containerdSocket);

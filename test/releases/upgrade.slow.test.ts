@@ -138,12 +138,12 @@ it(`an upgrade from release ${newestRelease.version}`, { skip }, async (t) => {
   for (const user of users) user.command = checkout.command;
 
   await t.test("with the release's agent, the node sells nothing", async () => {
-    const { message } = await failureOf(
+    const { hint } = await failureOf(
       absent.otherMachine().with({ project: sweeping.project }),
       "run",
       grid,
     );
-    assert.match(message, /agent image does not speak/);
+    assert.match(hint, /agent image does not speak/);
   });
   await market.useAgent(checkout);
 
