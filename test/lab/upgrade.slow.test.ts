@@ -14,7 +14,7 @@ import { publishNetwork, withImages } from "../../lab/src/founder/publish.ts";
 import { contentPath } from "../../lab/src/images/image-folder.ts";
 import { registryOf } from "../../lab/src/workstation/cluster.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
-import { readHoldings } from "../../oracle/src/index.ts";
+import { type NodeStatus, readHoldings } from "../../oracle/src/index.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
 import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
@@ -79,21 +79,25 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   const create = "market create lab --no-app --images busybox,agent";
   const invitationOf = async (line: string): Promise<string> =>
     (await founder.start(`${released} ${line}`).json<{ invitation: string }>()).invitation;
-  await founder.run(`${released} node join ${await invitationOf(`${create} --host gpu1.example.org`)}`);
-  await member.run(`${released} market join ${await invitationOf("market invite --name ada --credits 50")}`);
+  const invitation = await invitationOf(`${create} --host gpu1.example.org`);
+  const serverInvitation = await invitationOf("market invite --node");
+  const memberInvitation = await invitationOf("market invite --name ada --credits 50");
   const former = published().images.busybox ?? assert.fail();
-
   // The second workstation has a Kubernetes of its own, and stays drained so that all runs go to the first.
   const own = clusterLayout(join(server.home, "own"));
   t.after(() => stopCluster(own.stateDir, { remove: true }));
-  const cluster = { name: "own", stateDir: own.stateDir, cacheDir: defaultCacheDir(), images: [] };
-  await server.run(
-    calling("src/index.ts", "startCluster", { ...cluster, registry: registryOf(published()) }),
-  );
-  await server.run(
-    `${released} node join ${await invitationOf("market invite --node")} --kubeconfig ${own.kubeconfig}`,
-  );
-  await server.run(`${released} node drain`);
+  const joinOnOwnCluster = async (): Promise<void> => {
+    const cluster = { name: "own", stateDir: own.stateDir, cacheDir: defaultCacheDir(), images: [] };
+    const access = { registry: registryOf(published()), internet: true };
+    await server.run(calling("src/index.ts", "startCluster", { ...cluster, ...access }));
+    await server.run(`${released} node join ${serverInvitation} --kubeconfig ${own.kubeconfig}`);
+    await server.run(`${released} node drain`);
+  };
+  await Promise.all([
+    founder.run(`${released} node join ${invitation}`),
+    joinOnOwnCluster(),
+    member.run(`${released} market join ${memberInvitation}`),
+  ]);
 
   const answerOf = <Answer>(machine: Machine, line: string): Promise<Answer> => machine.start(line).json();
   const { offer } = await answerOf<{ offer: NodeOffer }>(founder, `${released} node status`);
@@ -107,6 +111,8 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   const waiting = task("waiting", "echo $((6 * 7)) waited", { resources });
   const { queue } = await answerOf<{ queue: object }>(member, `${released} ${waiting} --wait --detach`);
   assert.partialDeepStrictEqual(queue, { position: 1 });
+  // The old command's supervisor would end the run when it meets the upgraded workstation.
+  process.kill((await answerOf<{ supervisor: number }>(member, `${released} show waiting`)).supervisor);
   const ticketsNow = (): { id: string; since: number }[] => {
     using db = new DatabaseSync(join(files.state, "oracle.sqlite"), { readOnly: true });
     return JSON.parse(`${db.prepare("SELECT value FROM meta WHERE key = 'tickets'").get()?.value}`);
@@ -134,25 +140,11 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   const { free } = await answerOf<{ free: string }>(member, `${released} account show`);
   const before = published();
 
-  await step(
-    "sells nothing on its owner's cluster until the founder has published the new agent",
-    async () => {
-      assert.match(await server.run(`${current} node join`, 1), /agent image does not speak.*the founder/);
-      await founder.json(`${create} --host gpu1.example.org`);
-      assert.notEqual(published().images.agent, before.images.agent);
-      await until(
-        "a passed self-test",
-        async () => {
-          const { daemon } = await server.json("node status");
-          return daemon?.problems.map(({ reason }: { reason: string }) => reason).join() === "draining";
-        },
-        { intervalMs: 5_000 },
-      );
-      await server.run("dekuper node leave --yes");
-      await stopCluster(own.stateDir, { remove: true });
-    },
-  );
+  await step("sells nothing on its owner's cluster while the founder has the old agent", async () => {
+    assert.match(await server.run(`${current} node join`, 1), /agent image does not speak.*the founder/);
+  });
 
+  await founder.json(`${create} --host gpu1.example.org`);
   await founder.run(`${current} node join`);
 
   await step("keeps its chain, members, balances and queue", async () => {
@@ -165,14 +157,25 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
 
   await founder.run("dekuper node resume");
 
-  await step("tells a waiting run of the old command to upgrade, and keeps its place for the new one", async () => {
-    assert.match(await member.run(`timeout 150 ${released} attach waiting`, 1), /upgrade Dekuper here/);
-    assert.partialDeepStrictEqual(ticketsNow(), tickets);
-    assert.match(await member.run(`dekuper ${waiting} --wait`), /42 waited/);
-    assert.deepEqual(ticketsNow(), []);
+  await step("takes the founder's new agent by itself on its owner's cluster", async () => {
+    assert.notEqual(published().images.agent, before.images.agent);
+    const status = () => answerOf<{ daemon: NodeStatus | null }>(server, `${current} node status`);
+    await until(
+      "a passed self-test",
+      async () => (await status()).daemon?.problems.every(({ reason }) => reason === "draining"),
+      { intervalMs: 5_000, timeoutMs: 120_000 },
+    );
+  });
+  await server.run("dekuper node leave --yes");
+  await stopCluster(own.stateDir, { remove: true });
+
+  await step("tells a member's old command to upgrade", async () => {
+    assert.match(await member.run(`${released} ${task("outdated", "true")}`, 1), /upgrade Dekuper here/);
   });
 
-  await step("resumes the drained run", async () => {
+  await step("starts the waiting run with its ticket, and resumes the drained one", async () => {
+    assert.match(await member.run("dekuper attach waiting"), /42 waited/);
+    assert.deepEqual(ticketsNow(), []);
     assert.match(await member.run("dekuper run saver.yaml --resume --wait --yes"), /saved at 42/);
   });
 

@@ -138,11 +138,7 @@ it(`an upgrade from release ${newestRelease.version}`, { skip }, async (t) => {
   for (const user of users) user.command = checkout.command;
 
   await t.test("with the release's agent, the node sells nothing", async () => {
-    const { hint } = await failureOf(
-      absent.otherMachine().with({ project: sweeping.project }),
-      "run",
-      grid,
-    );
+    const { hint } = await failureOf(absent.otherMachine().with({ project: sweeping.project }), "run", grid);
     assert.match(hint, /agent image does not speak/);
   });
   await market.useAgent(checkout);

@@ -180,9 +180,7 @@ export function printDaemonStatus(
     ["daemon", state],
     [
       "reached",
-      inLab
-        ? `at ${inLab}`
-        : daemon && describeReachability(daemon.reachability, config.relay.use),
+      inLab ? `at ${inLab}` : daemon && describeReachability(daemon.reachability, config.relay.use),
     ],
     ...problems.flatMap(
       ({ words, hint }): StatusFields => [
