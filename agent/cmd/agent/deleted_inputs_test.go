@@ -21,7 +21,7 @@ func startWithInputs(t *testing.T, script string) (first, second podWithInputs) 
 	source.start(1, "cd output; "+script, nil)
 	source.end()
 	root, chunks := source.snapshot()
-	order := fields{"seed": seed, "salt": salt, "inputs": root, "output": []string{}, "rollsBack": true}
+	order := fields{"seed": seed, "salt": salt, "inputs": root, "output": []string{}}
 	return podWithInputs{startWorker(t), order, chunks, ""}, podWithInputs{startWorker(t), order, chunks, ""}
 }
 

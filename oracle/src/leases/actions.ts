@@ -177,7 +177,6 @@ export class LeaseActions {
           ],
           ...(checkpoint === undefined ? {} : { checkpoint, savedBy }),
           outputs,
-          rollsBack: true,
           notice: record.fallbackAttempt === attempt ? SNAPSHOT_FALLBACK_NOTICE : undefined,
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
