@@ -40,7 +40,7 @@ export interface ProviderLookup {
   readonly pinsFile: string;
   /** Throws unless the user agrees. Unset if nobody can be asked. */
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
-  /** Accepts a unique name that has no pin without asking, and does not pin it. Released scripts use `move --to` this way. */
+  /** Accepts a unique name that has no pin without asking, and does not pin it. An unattended `move --to` does so. */
   readonly acceptsUnpinned?: boolean;
 }
 

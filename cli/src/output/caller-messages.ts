@@ -130,8 +130,7 @@ function flagPrefixForField(caller: Caller, field: string | undefined): string |
 /** Applies `renderForCaller` to an error's message and hint. Anything but a `DekuperError` is returned unchanged. */
 export function renderErrorForCaller<Thrown>(caller: Caller, error: Thrown): Thrown | DekuperError {
   if (!isDekuperError(error)) return error;
-  // A daemon package from another release has its own error class, which lacks `parts`.
-  const parts = error.parts ?? error;
+  const { parts } = error;
   const message = renderForCaller(caller, parts.message);
   const hint = renderForCaller(caller, parts.hint);
   if (message === error.message && hint === error.hint) return error;
