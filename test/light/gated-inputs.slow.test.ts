@@ -154,7 +154,9 @@ describe("gated Hugging Face inputs", () => {
     const { loggedOut } = await aConsumer();
     const user = loggedOut.with({ env: { HF_HOME: loggedOut.path("login") } });
     user.write({ "login/token": hub.token });
-    await user.run("run", user.task("long", `${CHECK}; ${HOLD}`, { inputs, grace: "1s" }), "--detach");
+    // The default budget does not reach to the dearest provider.
+    const fields = { inputs, grace: "1s", budget: 5 };
+    await user.run("run", user.task("long", `${CHECK}; ${HOLD}`, fields), "--detach");
     await user.untilLogged("long", checked());
     assert.equal(`${spawnSync("grep", ["-rlF", hub.token, user.stateDir]).stdout}`, "");
     user.write({ "login/token": "" });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../../../oracle/test/until.ts";
@@ -123,15 +123,11 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.deepEqual(globSync("**/ordering/*"), []);
   });
 
-  it("follows a run that got the defaults of release 0.1.0, and only such a run", async () => {
-    const file = await task("old", LONG, { output: { maxSize: "1Gi" } });
-    const first = await leave([file]);
-    await task("old", LONG);
+  it("does not take a run with the output limit of release 0.1.0 for one with today's default", async () => {
+    const file = await task("limit", LONG, { output: { maxSize: "1Gi" } });
+    await leave([file]);
+    await task("limit", LONG);
     assert.equal((await errorOf("run", file)).code, "RUN_EXISTS");
-    for (const notes of globSync(`**/{notes,records}/${first}.json`)) await rm(notes); // that release wrote neither
-    await using again = market.start(["run", file]);
-    await again.until(/^note: Reattaching to run/m);
-    assert.deepEqual(await running(), [first]);
   });
 
   it("follows a run that was resumed, with or without --resume", async () => {

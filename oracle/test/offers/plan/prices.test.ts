@@ -154,8 +154,9 @@ describe("a controller of managed runs", () => {
       image: `lab.dekuper.internal/dekuper@sha256:${digit.repeat(64)}`,
     });
     const own = { ...slots, image: ofLab("1").image };
-    assert.ok(getsControllerSlot(ofLab("2"), own));
-    assert.ok(!getsControllerSlot(ofLab("2"), own, () => [ofLab("1"), ofLab("3")]));
+    const others = [..."13131313"].map(ofLab); // four of a lab's controllers share each slot
+    assert.ok(getsControllerSlot(ofLab("2"), own, () => others.slice(1)));
+    assert.ok(!getsControllerSlot(ofLab("2"), own, () => others));
   });
 
   it("gets no slot if it is large, has another image, or all are taken", () => {

@@ -20,6 +20,7 @@ import { listPriceOf } from "../../../src/model/list-price.ts";
 import type { Run } from "../../../src/model/run.ts";
 import { sizedSpec, withStorageFor } from "../../../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../../../src/task/image-cuda.ts";
+import { asFirstRelease } from "../../../src/task/older-formats/first-release.ts";
 import { type PreparedTask, prepareTask } from "../../../src/task/task.ts";
 import { address, aNetwork, aRun } from "../../builders.ts";
 import { anOffer } from "../../operator.ts";
@@ -223,8 +224,8 @@ describe("a run whose size has followed its provider", async () => {
 
   it("is the work of its file on any machine, as is a run of release 0.2.0 or 0.1.0", async () => {
     const oldest = { ...released, spec: { ...spec, output: { maxBytes: 2 ** 30 } } };
-    for (const run of [await runAt(LARGE), await runAt(SMALL), released, oldest])
-      ok(await isSameWork(run, task));
+    for (const run of [await runAt(LARGE), await runAt(SMALL), released]) ok(await isSameWork(run, task));
+    ok(await isSameWork(oldest, asFirstRelease(task, oldest)));
     equal(await isSameWork(await runAt(SMALL), await taskOf("gpu: 1\nkeep: 10m\nmemory: 64Gi")), false);
   });
 
