@@ -111,7 +111,7 @@ describe("the SDK exports", () => {
       read("packages/client/README.md")
         .match(/```.*?```|`.*?`/gs)
         ?.join(" ") ?? "";
-    const names =
+    const names: string[] =
       entries
         .match(/(?<=^export (type )?\{)[^}]*/gm)
         ?.join()

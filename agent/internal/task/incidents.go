@@ -134,7 +134,7 @@ func memoryKills(count int) incidents.List {
 	return incidents.List{{Kind: incidents.MemoryKill, Count: count}}
 }
 
-// logIncidents adds what the log does not show yet, for clients that do not know incidents.
+// logIncidents adds the incidents that the log does not show yet.
 func (a *Attempts) logIncidents(kills int, leftovers incidents.List) {
 	if kills > 0 {
 		a.log.writeNotice(fmt.Sprintf("The task ran out of memory, and the kernel killed %d of its processes.", kills))

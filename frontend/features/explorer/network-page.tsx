@@ -4,7 +4,7 @@ import Link from "next/link";
 import { Figures } from "../../ui/facts.tsx";
 import { Card, Empty, Section } from "../../ui/page.tsx";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
-import { countGpus, type GpuModel, gpuModelsOf } from "../gpus/models.ts";
+import { canOrderFrom, countGpus, type GpuModel, gpuModelsOf } from "../gpus/models.ts";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
 import { Contracts } from "./contracts.tsx";
@@ -82,7 +82,7 @@ function Totals({ nodes, peers, token }: Supply) {
           [
             "GPUs free",
             live(
-              total(({ gpus, freeGpus }) => Math.min(gpus, freeGpus)),
+              total((node) => (canOrderFrom(node) ? Math.min(node.gpus, node.freeGpus) : 0)),
               `of ${total(({ gpus }) => gpus)}`,
             ),
           ],

@@ -1,7 +1,7 @@
 import type { MarketNode } from "@dekuper/client/internal/market";
 import { listPriceOf } from "@dekuper/client/internal/offers";
-import type { NodeOffer, Presence } from "@dekuper/protocol";
-import { advertisedGpuGb, markSimulated } from "@dekuper/protocol";
+import type { Heartbeat, NodeOffer, Presence } from "@dekuper/protocol";
+import { advertisedGpuGb, markSimulated, PROTOCOL } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { counted } from "../../ui/count.ts";
 
@@ -16,7 +16,7 @@ export interface GpuModel {
   /** The value of `resources.gpu` that requests this model in a task file. */
   readonly request: string;
   readonly nodes: readonly MarketNode[];
-  /** The number of online nodes with this model. `free` is the number of their free GPUs. */
+  /** The number of online nodes with this model that the app can order from. `free` is the number of their free GPUs. */
   readonly online: number;
   readonly free: number;
   /** The number of these GPUs at all nodes, and at those that are online. */
@@ -36,6 +36,10 @@ export interface GpuModel {
 
 export const formatMbOrGb = (mib: number): string =>
   mib < 1024 ? `${Math.round(mib)} MB` : `${Math.round(mib / 1024)} GB`;
+
+/** Tells whether a node is online and has this app's protocol number. */
+export const canOrderFrom = (heartbeat: Pick<Heartbeat, "protocol"> | undefined): boolean =>
+  heartbeat?.protocol === PROTOCOL;
 
 /** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. Simulated GPUs follow real ones. */
 export function gpuModelsOf(
@@ -60,7 +64,7 @@ export function gpuModelsOf(
       machine: { gpuModel: model, isSimulated = false },
       memoryGb,
     } = same[0] as (typeof all)[number];
-    const heard = same.filter(({ node }) => presence.has(node.address));
+    const heard = same.filter(({ node }) => canOrderFrom(presence.get(node.address)?.heartbeat));
     const byNode = [...Map.groupBy(heard, ({ node }) => node.address)];
     const hasSmaller = all.some((other) => other.machine.gpuModel === model && other.memoryGb < memoryGb);
     const freeAt = ([node, own]: (typeof byNode)[number]) =>

@@ -1,6 +1,6 @@
 /**
  * Tracks whether anyone else could compute a spending key. The state is stored per address, outside the key's record,
- * because an older app version would copy an unknown field of that record over to the next key.
+ * because a rewrite of that record preserves unknown fields, and could carry it over to the next key.
  */
 import { isKeyOfEmptySignature, type SpendingKey } from "@dekuper/client/internal/account";
 import { readText, storeText } from "../storage/kept-text.ts";

@@ -42,7 +42,7 @@ export function RetireButton(props: {
           </p>
           {loss ? (
             <Notice tone="bad">{loss} Unless its key is stolen, drain it and wait.</Notice>
-          ) : status?.unfetched ? (
+          ) : status ? (
             <Notice>
               It has no runs and no unfetched results. Consumers lose any volumes that it stores.
             </Notice>

@@ -145,8 +145,6 @@ it("the form, from a first visit to a first run", async (t) => {
     await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK");
     await shell.getByRole("textbox").press("Control+j");
     await shell.getByText("rank=0").waitFor();
-    // Nor is it persistent, like the sessions of an older provider.
-    await page.getByText("the shell and its jobs end when you leave this page").waitFor();
     await stopRun(page);
   });
 

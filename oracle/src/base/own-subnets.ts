@@ -1,7 +1,6 @@
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import type { Network } from "@dekuper/protocol";
-import { isPublicAddress } from "@dekuper/protocol/node";
-import { toCidr } from "./ip-ranges.ts";
+import { isPublicAddress, toCidr } from "@dekuper/protocol/node";
 
 type InterfaceAddress = Pick<NetworkInterfaceInfo, "address" | "cidr">;
 type Interfaces = NodeJS.Dict<readonly InterfaceAddress[]>;

@@ -7,8 +7,7 @@
 import { lookup } from "node:dns/promises";
 import type { Lab } from "@dekuper/protocol";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
-import { isPublicAddress } from "@dekuper/protocol/node";
-import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
+import { containsAddress, isPublicAddress, toBlockList } from "@dekuper/protocol/node";
 import { parsePrivateHost } from "../config/private-hosts.ts";
 import type { KubeNodeJson, KubernetesApi } from "./api/kubernetes-api.ts";
 import { daemonSourceAddresses } from "./api/own-address.ts";

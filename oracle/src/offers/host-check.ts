@@ -1,7 +1,6 @@
 import { Resolver } from "node:dns/promises";
-import { isPublicAddress } from "@dekuper/protocol/node";
+import { containsAddress, isPublicAddress, toBlockList } from "@dekuper/protocol/node";
 import type { Clock } from "../base/clock.ts";
-import { containsAddress, toBlockList } from "../base/ip-ranges.ts";
 import type { PrivateHost } from "../cluster/driver.ts";
 import type { PodOptions } from "../cluster/objects/pod.ts";
 import { isHostAllowlisted } from "../cluster/private-hosts.ts";

@@ -33,7 +33,7 @@ function aRunAt(providers: number) {
       createdAt: 0,
       isClosed: false,
     } as LeaseRecord;
-    return { spec, record, writtenAt: 0, isFollowing: true, isOlder: false, asked: 0, idleAt: -1 };
+    return { spec, record, writtenAt: 0, isFollowing: true, isMute: false, asked: 0, idleAt: -1 };
   });
   const watches: IdleWatch[] = sites.map(
     (own) =>
@@ -47,7 +47,7 @@ function aRunAt(providers: number) {
         ask: async (_, { site }) => {
           const other = sites[site] ?? assert.fail("no such site");
           other.asked++;
-          return other.isOlder ? undefined : watches[site]?.answerFor(other.record);
+          return other.isMute ? undefined : watches[site]?.answerFor(other.record);
         },
         clock: { now: () => clock.now * 1000 },
         log: { warn: () => assert.fail("a warning") },
@@ -127,10 +127,10 @@ describe("the nodes of a run with several providers", () => {
     assert.equal((await passTo(2_000))[0], 300 + LONG);
   });
 
-  it("go on beside a node of an older release, and beside one that pauses for a move", async () => {
-    const [older, moving] = [aRunAt(2), aRunAt(2)];
-    older.other.isOlder = true;
+  it("go on beside a node that does not report its silence, and beside one that pauses for a move", async () => {
+    const [mute, moving] = [aRunAt(2), aRunAt(2)];
+    mute.other.isMute = true;
     moving.other.record = { ...moving.other.record, pause: { until: 9_000, sentAt: 0 } };
-    assert.deepEqual([(await older.passTo(2_000))[0], ...(await moving.passTo(2_000))], [-1, -1, -1]);
+    assert.deepEqual([(await mute.passTo(2_000))[0], ...(await moving.passTo(2_000))], [-1, -1, -1]);
   });
 });

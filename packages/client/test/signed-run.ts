@@ -27,7 +27,7 @@ const digest = (seed: number): Digest => digestOf(Uint8Array.of(seed));
 export interface Site {
   readonly workers: readonly Written[];
   /** An `outdated` provider commits to no files, and a `lying` one to others. */
-  readonly fault?: "outdated" | "lying";
+  readonly fault?: "unsigned" | "forged";
   /** Set for a provider that was ordered in another task. */
   readonly taskId?: Digest;
 }
@@ -51,7 +51,7 @@ export async function aSignedRun(...sites: readonly Site[]) {
       );
     }
     const share = { site, providers: sites.length };
-    const { name, bytes } = await (fault === "outdated"
+    const { name, bytes } = await (fault === "unsigned"
       ? sealBundle(taskKey, workers)
       : sealBundleWithRoot(taskKey, { version: 1, workers, share }, filesRoot(share, fault ? [] : roots)));
     chunks.set(name, bytes);

@@ -29,7 +29,7 @@ export const retire: Handler<{ abandon?: boolean }> = async (context, [text = ""
       context.out.warn(`The daemon did not say what it holds. ${error.message}`);
     });
   const loss = status && describeRetirementLoss(status);
-  const risk = loss ?? (status?.unfetched === undefined ? UNKNOWN_LOSS : undefined);
+  const risk = status === undefined ? UNKNOWN_LOSS : loss;
   if (risk !== undefined && !abandon && (loss !== undefined || !context.isAttended))
     throw new DekuperError("WRONG_STATE", risk, {
       hint: "Run `dekuper node drain`, and try again later. If its key is stolen or its daemon is gone, add --abandon.",

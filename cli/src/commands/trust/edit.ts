@@ -123,7 +123,7 @@ async function applyToRuns(context: CommandContext, earlier: readonly string[]) 
     const unaware = await dekuper.account.controllers.awaitTrust(active, context.signal);
     const warnings = [...new Set(unaware.map(({ sweep, name }) => sweep ?? name))].map(
       (name) =>
-        `The controller of ${name} has not confirmed this change. It is unreachable, too old, or follows the machine that launched it. To be sure, stop the run and resume it.`,
+        `The controller of ${name} has not confirmed this change. It is unreachable, or follows the machine that launched it. To be sure, stop the run and resume it.`,
     );
     const runs = active.flatMap(({ taskId, name, conditions }) =>
       conditions

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { Presence } from "@dekuper/protocol";
+import { PROTOCOL, type Presence } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
 import type { MarketNode } from "../../../../packages/client/src/chain/nodes.ts";
 import { anOffer } from "../../../../packages/client/test/operator.ts";
@@ -55,6 +55,19 @@ it("simulated GPUs get their own rows, below the real ones", () => {
     ),
     ["L4 false", "H100 true", "L4 true"],
   );
+});
+
+it("a model's free GPUs and price leave out nodes of another protocol number", () => {
+  const nodes = [
+    { address: "0x1", offer: anOffer() },
+    { address: "0x2", offer: anOffer({ rates: { gpuHour: 1n, vCpuHour: 0n } }) },
+  ] as unknown as MarketNode[];
+  const heard = (protocol: number) => ({ heartbeat: { protocol, freeGpus: 1 } }) as Presence;
+  const [model] = gpuModelsOf(
+    nodes,
+    new Map(nodes.map(({ address }, at) => [address, heard(PROTOCOL - at)])),
+  );
+  assert.deepEqual([model?.online, model?.free, model?.from], [1, 1, 2_800_000n]);
 });
 
 it("a chart of payments loses none at the edges of its period, whatever that period's length", () => {

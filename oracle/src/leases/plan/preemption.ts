@@ -5,7 +5,7 @@ export const UNSEEN_PREEMPTION_SECONDS = 15;
 
 /**
  * Tells whether a lease must end because the owner needs its machines. One preempted pod ends all its workers. A lease
- * that is not interruptible treats such a pod like any other eviction, because its client may not know this reason.
+ * that is not interruptible treats such a pod like any other eviction, because its consumer has not accepted preemption.
  */
 export function isLeasePreempted({ record, cluster }: Pick<LeaseFacts, "record" | "cluster">): boolean {
   if (!record.isInterruptible || !cluster.isReachable || cluster.lease === undefined) return false;

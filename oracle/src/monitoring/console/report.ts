@@ -17,7 +17,7 @@ export interface NodeFacts {
   readonly leases: readonly LeaseStatus[];
   /** Undefined if the cluster does not answer. */
   readonly cluster: Pick<SellableCapacity, "machines" | "free"> | undefined;
-  readonly unfetched?: OwnerStatus["unfetched"];
+  readonly unfetched: OwnerStatus["unfetched"];
   readonly rates: PriceList;
 }
 

@@ -69,11 +69,6 @@ describe("a delivery to several pods", () => {
     assert.deepEqual(await unpack(), [...SHARDS, ...INPUTS]);
   });
 
-  it("serves a released agent from the store", async (t) => {
-    const released: Fault = (pod, path) => pod === 0 && /share|fetch/.test(path) && { status: 404 };
-    assert.deepEqual(await aLease(t, survivors(), released).unpack(), SHARDS);
-  });
-
   for (const [what, answer] of Object.entries<(names: readonly string[]) => Answer>({
     "find no chunk": (failed) => ({ json: { failed, untried: [] } }),
     "lose the peer": (failed) => ({ json: { failed, untried: [], problem: "EOF" } }),

@@ -13,6 +13,7 @@ const facts = {
   formerKeys: [],
   gpusInUse: [],
   leases: [],
+  unfetched: { count: 0, until: 0 },
   rates: { gpuHour: 0n, vCpuHour: 1n, gpus: { H100: 5n } },
 };
 const h100 = { gpus: 8, gpuModel: "H100", vCpus: 64, memoryMiB: 1, storageMiB: 1, count: 1 };

@@ -24,7 +24,7 @@ export type QueueEvent =
   | "reservation kept"
   | "extension refused"
   | "group started"
-  | "released client served"
+  | "served without a ticket"
   | "silent client skipped"
   | "restart"
   | "aged";
@@ -92,11 +92,11 @@ class Lab {
       const nodes = this.below(4) === 0 ? [this.pick(fitting)] : fitting;
       const sites = nodes.length > 1 && this.below(5) === 0 ? 2 : 1;
       const seconds = 60 * (2 + this.below(minutes));
-      const isReleased = sites === 1 && this.below(10) === 0;
+      const isTicketless = sites === 1 && this.below(10) === 0;
       for (let burst = this.pick([1, 1, 1, 5]); burst > 0; burst--) {
         const name = `0x${this.runs.length}` as const;
         const runsFor = this.below(2) === 0 ? Infinity : 60 + this.below(seconds);
-        const ticket = isReleased ? undefined : name;
+        const ticket = isTicketless ? undefined : name;
         this.runs.push({
           name,
           member,
@@ -162,7 +162,7 @@ class Lab {
     }
     run.client?.poll(this.now);
     if (run.client?.hasNews === false) return;
-    if (!run.ticket && this.below(3) > 0) return; // released clients ask once a minute
+    if (!run.ticket && this.below(3) > 0) return; // without a ticket, a client asks once a minute
     const request = {
       ticket: run.ticket,
       consumer: run.member,
@@ -224,7 +224,7 @@ class Lab {
     run.startedAt = this.now;
     await run.client?.leave();
     if (run.sites > 1) this.events.add("group started");
-    if (!run.ticket) this.events.add("released client served");
+    if (!run.ticket) this.events.add("served without a ticket");
   }
 
   async #join({ client, nodes, sites }: Run): Promise<void> {

@@ -8,9 +8,9 @@ it("a hundred histories of a lab's queues keep the rules, and use each of them",
     "backfill",
     "extension refused",
     "group started",
-    "released client served",
     "reservation kept",
     "restart",
+    "served without a ticket",
     "silent client skipped",
   ]);
 });

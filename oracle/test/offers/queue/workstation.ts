@@ -14,7 +14,7 @@ export interface Job {
   readonly member: Address;
   readonly gpus: number;
   readonly seconds: number;
-  /** Released clients have none. */
+  /** Unset if the client does not queue. */
   readonly ticket?: Hex | undefined;
 }
 

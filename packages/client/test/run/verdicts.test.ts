@@ -64,7 +64,7 @@ describe("the verdict on a lease", () => {
     ["a lost pod", "failed", left("pod-lost")],
     ["a loss, although the node then reports success", "failed", result("Success"), givenUp],
     ["a loss, although the user then stops the run", "failed", anEnd({}), { ...givenUp, ...stopped }],
-    ["a loss under an older controller", "failed", undefined, givenUp],
+    ["a loss without a recorded end", "failed", undefined, givenUp],
     ["silence while this machine was offline", "excused", anEnd({}, { wasOnline: false }), givenUp],
     ["an order that was never mined", "excused", anEnd({}, { wasOrdered: false }), givenUp],
     ["a digest and then silence", "withheld", anEnd({})],

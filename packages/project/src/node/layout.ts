@@ -1,5 +1,5 @@
 /**
- * Observes how a task depends on the place of its project on this machine. task/project/stand-ins.ts recreates that in the pod.
+ * Observes how a task depends on the place of its project on this machine. inference/stand-ins.ts recreates that in the pod.
  * The project's path is passed on only if the task already contains it, so the provider learns nothing new.
  */
 

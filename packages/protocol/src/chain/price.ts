@@ -1,9 +1,9 @@
 import { type Machine, type Resources, roomFor } from "../task/resources.ts";
 import { type Rates, rateOf } from "./money.ts";
 
-/** A machine type in an offer. Nodes on Dekuper 0.1.0 do not publish per-machine prices. */
+/** A machine type in an offer. */
 export interface PricedMachine extends Machine {
-  /** The price per GPU, in token base units per hour. */
+  /** The price per GPU, in token base units per hour. Unset for a machine without GPUs. */
   readonly gpuHour?: bigint | undefined;
 }
 

@@ -1,6 +1,7 @@
 /** The shared code that needs Node. */
 
 export { holdDataChannels } from "./data-channels.ts";
+export { containsAddress, toBlockList, toCidr } from "./ip-ranges.ts";
 export { encryptKeystore, LIGHT_SCRYPT, readKeystore, STANDARD_SCRYPT, writeKeystore } from "./keystore.ts";
 export { guardedAgent, proxyEnvOf, useProxy } from "./proxy.ts";
 export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses.ts";

@@ -1,5 +1,6 @@
 import { lookup } from "node:dns";
-import { BlockList, isIP, type LookupFunction } from "node:net";
+import { isIP, type LookupFunction } from "node:net";
+import { toBlockList } from "./ip-ranges.ts";
 
 /**
  * IP ranges that are blocked for tasks and for URLs from untrusted input, in addition to all IPv6 outside 2000::/3. They
@@ -55,13 +56,4 @@ export function openLookup(
       else if (options.all) answer(null, open);
       else answer(null, first.address, first.family);
     });
-}
-
-function toBlockList(prefixes: readonly string[]): BlockList {
-  const list = new BlockList();
-  for (const prefix of prefixes) {
-    const [address = "", length] = prefix.split("/");
-    list.addSubnet(address, Number(length), isIP(address) === 6 ? "ipv6" : "ipv4");
-  }
-  return list;
 }

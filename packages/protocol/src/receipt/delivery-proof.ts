@@ -3,7 +3,7 @@
  * records. The node pads the bundle so that its ciphertext ends with that root. A proof is the end of the bundle, with
  * SHA-256's state before it: anybody can finish the hash, and learns nothing about the rest.
  *
- * Two simpler designs fail. A new field of the statement is outside its EIP-712 signature, and clients of 0.1.0 reject it.
+ * Two simpler designs fail. A new field of the statement is outside its EIP-712 signature.
  * And a proof cannot show the whole bundle, which begins with the salt that keeps the spec's on-chain digest unguessable.
  */
 

@@ -12,8 +12,8 @@ export const encryptedNoteSchema = z.base64().max(15_000);
 
 /**
  * Run metadata that a client stores with each lease, so that the account's other machines can read it: the run's settings,
- * without secrets, and which runs it continues. The task spec cannot carry this, because 0.1.0 nodes reject unknown spec
- * fields, and all nodes delete the spec along with the result.
+ * without secrets, and which runs it continues. The task spec cannot carry this, because nodes delete the spec along with
+ * the result.
  */
 export const runNoteSchema = z.object({
   image: z.string(),

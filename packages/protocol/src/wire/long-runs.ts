@@ -58,7 +58,7 @@ export const failoverChannels = {
   },
   /**
    * Makes the node download chunks of a prepared order's data from one object in the consumer's bucket. It answers when its
-   * turn is over, and the client asks again for the rest. A node without `missing` in its answer has ignored `more`.
+   * turn is over, and the client asks again for the rest.
    */
   pull: {
     caller: "consumer",
@@ -74,7 +74,7 @@ export const failoverChannels = {
         .optional(),
     }),
     /** `missing` has positions in the request: 0 for its own chunk, and from 1 on for those of `more`. */
-    answer: z.object({ missing: z.array(nonNegativeIntSchema).max(MAX_PULLED_CHUNKS).optional() }),
+    answer: z.object({ missing: z.array(nonNegativeIntSchema).max(MAX_PULLED_CHUNKS) }),
   },
   /** Asks whether another node is gone: it does not answer this one, sends no heartbeats, and has not announced a restart. */
   probe: {

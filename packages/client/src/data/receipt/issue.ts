@@ -25,7 +25,7 @@ import {
 
 /** Why a provider's files are in no receipt. */
 const PROBLEMS = {
-  outdated: "a provider has not signed the files' digests, which older releases cannot do",
+  unsigned: "a provider has not signed the files' digests",
   mismatch: "a provider's list of files does not match its signature",
   partial: "this is one provider's share of the run; fetch it on the machine that launched it",
 } as const;
@@ -76,7 +76,7 @@ async function proveSite(
   { taskKey, trees }: DownloadListing,
 ): Promise<ReceiptResult | Problem> {
   const bundle = await openBundle(taskKey, list);
-  if (bundle.share === undefined) return "outdated";
+  if (bundle.share === undefined) return "unsigned";
   if (bundle.share.site !== site) return "partial";
   const workers: WorkerManifest[] = [];
   await inParallel(bundle.workers.entries(), PARALLEL_TRANSFERS, async ([position, { tree }]) => {

@@ -139,7 +139,7 @@ export function missingReceiptError(siblings: readonly string[] | undefined): De
     });
   // Only a signed result comes with a log.
   const cause = siblings.includes("log")
-    ? "its provider, or the client that fetched it, may run an older release"
+    ? "it was deleted, or the provider has not signed these files' digests"
     : "checkpoints and copies of an unfinished run get none, because no provider signs them";
   return new DekuperError("RECEIPT_MISSING", `This result has no receipt: ${cause}.`);
 }

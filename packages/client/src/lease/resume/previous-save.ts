@@ -3,7 +3,7 @@ import type { TaskKey } from "@dekuper/protocol";
 import { endsWithSaveBefore, newestNumberedSave, withoutSave } from "./numbered-saves.ts";
 import { hasEarlierSave, type SiteTrees } from "./saves.ts";
 
-/** A snapshot from before the newest. This machine's copies and older providers retain only its checkpoint. */
+/** A snapshot from before the newest. Some copies, such as this machine's, retain only its checkpoint. */
 export interface OlderSnapshot extends Pick<SiteTrees, "checkpoint"> {
   readonly output?: SiteTrees["output"] | undefined;
   /** Unix time. */

@@ -52,7 +52,7 @@ export interface Snapshot {
   readonly output?: Digest | undefined;
   /**
    * False if a missing checkpoint or output may be stored elsewhere. This machine keeps the output in the result folder,
-   * and release 0.3.0 copies the two separately.
+   * and release 0.3.0 stored the two separately.
    */
   readonly isWhole?: boolean;
   /** The snapshot to use if a restart from this one fails. */

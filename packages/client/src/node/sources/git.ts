@@ -65,7 +65,7 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const found = { folder, name: basename(url, ".git"), address, commit };
   const now = new Date();
   if ((await utimes(folder, now, now).catch(() => "missing")) !== "missing") {
-    // The cache is shared with release 0.1.0, whose checkouts may contain Git LFS pointers.
+    // Checkouts that release 0.1.0 has cached may contain Git LFS pointers.
     if ((await findLfsPointers(folder)).length === 0) return found;
     await rm(folder, { recursive: true, force: true });
   }

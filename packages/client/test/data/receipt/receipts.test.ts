@@ -120,14 +120,14 @@ describe("the receipt in a result folder", () => {
   });
 
   for (const [fault, cause] of [
-    ["outdated", /older releases/],
-    ["lying", /does not match its signature/],
+    ["unsigned", /has not signed/],
+    ["forged", /does not match its signature/],
   ] as const)
-    it(`is missing if the provider is ${fault}, while the files arrive`, async () => {
+    it(`is missing if the result is ${fault}, while the files arrive`, async () => {
       const { fetched, at, verify } = await aResult({ ...TRAINING, fault });
       assert.match(fetched.receiptProblem ?? "", cause);
       assert.ok(existsSync(at("output/done")));
-      await assert.rejects(verify(), { code: "RECEIPT_MISSING", message: /older release/ });
+      await assert.rejects(verify(), { code: "RECEIPT_MISSING", message: /has not signed/ });
       rmSync(at("log"));
       await assert.rejects(verify("output/done"), /unfinished run/);
     });
@@ -323,7 +323,7 @@ describe("verifying files", () => {
   });
 
   it("vouches only for the files of providers that have signed theirs", async () => {
-    const { verify } = await aResult(siteWith({ a: "0" }), { ...siteWith({ a: "1" }), fault: "outdated" });
+    const { verify } = await aResult(siteWith({ a: "0" }), { ...siteWith({ a: "1" }), fault: "unsigned" });
     const { unsigned, absentProviders, isVerified } = await verify();
     assert.deepEqual([unsigned, absentProviders, isVerified], [["output/worker-1/a"], 1, false]);
     assert.ok((await verify("output/a")).isVerified);

@@ -49,9 +49,9 @@ describe("a restore from a bucket", () => {
     assert.deepEqual(await pullPacks(5, slow), { requests: [5, 5, 2, 2], pulled: 10 });
   });
 
-  it("goes chunk by chunk if a released node ignores or refuses the list", async () => {
-    assert.deepEqual(await pullPacks(3, () => ({})), { requests: [3, 3, 1, 1, 1, 1], pulled: 6 });
-    assert.equal((await pullPacks(3, ({ more }) => (more ? assert.fail("too long") : {}))).pulled, 6);
+  it("goes chunk by chunk if the request for a pack fails", async () => {
+    const slow: Node = ({ more }) => (more ? assert.fail("too slow") : { missing: [] });
+    assert.deepEqual(await pullPacks(3, slow), { requests: [3, 3, 1, 1, 1, 1, 1, 1], pulled: 6 });
   });
 
   it("leaves to the caller what the node cannot get", async () => {

@@ -79,7 +79,7 @@ describe("a run's goodput", () => {
     });
   });
 
-  it("is the command's time if the log names no steps, and unknown at a provider of release 0.1.0", () => {
+  it("is the command's time if the log names no steps, and unknown if the lease has no attempt times", () => {
     const { share, hasSteps } =
       goodput(100, { paid: [0, 100], attempts: [{ attempt: 1, from: 5, to: 95 }] }) ?? {};
     deepEqual([share, hasSteps], [0.9, false]);
