@@ -35,7 +35,7 @@ describe("a script's habits", { concurrency: true }, () => {
     assert.ok(!run.lines.some(({ text }) => text === "evaluated"));
   });
 
-  it("include Slurm's early signal, which older nodes need not support", async () => {
+  it("include Slurm's early signal", async () => {
     const { user, session } = await market.consumer();
     user.write({
       "job.sbatch": `#!/bin/bash

@@ -249,7 +249,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
-			exitCode = cmp.Or(exitCode, exitTerm) // A daemon that does not know this reason would take 0 for a success.
+			exitCode = cmp.Or(exitCode, exitTerm) // An evicted command has not succeeded, even if it exits with 0.
 		}
 		a.OnEnd()
 		if told == DiskFull {

@@ -19,7 +19,7 @@ export function NodeStatus({ node, peers }: { node: MarketNode; peers: PresenceS
   return <Badge tone={status === "Offline" ? "bad" : "neutral"}>{status}</Badge>;
 }
 
-/** Shows the health that a running daemon reports, if it reports any. */
+/** Shows the health that a running daemon reports. */
 export function HealthBadge({ health }: { health: NodeHealth | undefined }) {
   if (health === "degraded") return <Badge tone="warning">Degraded</Badge>;
   if (health === "draining") return <Badge tone="info">Draining</Badge>;

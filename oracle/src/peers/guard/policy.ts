@@ -14,9 +14,8 @@ import {
   isDekuperError,
   withoutNat64,
 } from "@dekuper/protocol";
-import { isPublicAddress } from "@dekuper/protocol/node";
+import { containsAddress, isPublicAddress, toBlockList, toCidr } from "@dekuper/protocol/node";
 import type { Address } from "viem";
-import { containsAddress, toBlockList, toCidr } from "../../base/ip-ranges.ts";
 import { sanitizeText } from "../../base/log.ts";
 import { ownSubnets, publicInterfaces } from "../../base/own-subnets.ts";
 

@@ -24,8 +24,8 @@ import {
   type WantedHubLink,
   type WantedLinks,
 } from "@dekuper/protocol";
+import { toCidr } from "@dekuper/protocol/node";
 import { type Address, bytesToHex, type Hex } from "viem";
-import { toCidr } from "../../base/ip-ranges.ts";
 import { errorFields, type OracleLog, sanitizeText } from "../../base/log.ts";
 import type { InputTreeWithKey, PrivateHost } from "../../cluster/driver.ts";
 import type { BlobStore } from "../chunks/blob-store.ts";

@@ -163,9 +163,9 @@ describe("a node's queue", () => {
 
   it("serves a client without a ticket from what is left, and prepares one GPU for one contender only", () => {
     const lab = aLab(2, [], [job("a1")]);
-    const released = (name: string): Job => ({ ...job(name), ticket: undefined });
-    assert.ok(lab.node.prepare(released("b1")));
-    assert.equal(lab.node.prepare(released("c1")), undefined);
+    const ticketless = (name: string): Job => ({ ...job(name), ticket: undefined });
+    assert.ok(lab.node.prepare(ticketless("b1")));
+    assert.equal(lab.node.prepare(ticketless("c1")), undefined);
     assert.deepEqual(lab.turns(), ["a1"]);
   });
 

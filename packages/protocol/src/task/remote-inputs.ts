@@ -71,8 +71,7 @@ export type InputLinks = z.output<typeof inputLinksSchema>;
 
 /**
  * Assembles a file's presigned URL. `base` is the input's URL up to the `#`. The signature parameter takes its prefix from
- * the query's algorithm parameter, such as `X-Goog` from `X-Goog-Algorithm`. The default, which Dekuper 0.1.0 always uses,
- * is S3's `X-Amz`.
+ * the query's algorithm parameter, such as `X-Goog` from `X-Goog-Algorithm`. The default is S3's `X-Amz`.
  */
 export function linkTo(
   base: string,

@@ -63,12 +63,12 @@ export const manifestSchema = z.object({
   sequence: count(2 ** 32),
   /** The checkpoint's bundle. Without a checkpoint it only dates the upload, and is the output's or an empty one. */
   checkpoint: bundleInfoSchema,
-  /** The whole snapshot, including the output. Nodes on Dekuper 0.3.0 omit it, because they upload only the checkpoint. */
+  /** The whole snapshot, including the output. Manifests of release 0.3.0 have only the checkpoint. */
   snapshot: snapshotInfoSchema.optional(),
   packs: z.array(
     z.object({
       slot: count(MAX_BUCKET_SLOTS - 1),
-      /** When its upload began. Nodes up to Dekuper 0.4.0 omit it. */
+      /** When its upload began. Manifests of releases up to 0.4.0 lack it. */
       writtenAt: unixSeconds.optional(),
       parts: z.array(z.tuple([hex32, count(MAX_SEALED_BYTES)])),
     }),

@@ -367,7 +367,7 @@ export const channels = {
       isAgain: z.boolean(),
       /**
        * Attaches to the persistent terminal with this name, and runs `command` only if there is none. Closing the session
-       * then leaves the command running. A worker that supports this sends the scrollback first.
+       * then leaves the command running. The worker sends the scrollback first.
        */
       attach: z
         .string()

@@ -77,7 +77,7 @@ const statusSchema = z.object({
     })
     .optional(),
   /** The results that no consumer has downloaded, and when the last one expires. */
-  unfetched: z.object({ count: nonNegativeIntSchema, until: unixSeconds }).optional(),
+  unfetched: z.object({ count: nonNegativeIntSchema, until: unixSeconds }),
   leases: z.array(
     leaseRefSchema.extend({
       phase: openEnum(runPhases),

@@ -1,6 +1,6 @@
 /**
- * The status that a node reports for a run, and the small schemas that several channels share. Clients and nodes may run
- * different Dekuper versions, so most fields are optional, and unrecognized phases and states decode to `unknown`.
+ * The status that a node reports for a run, and the small schemas that several channels share. A later release may add
+ * phases and states, which decode to `unknown`.
  */
 
 import { z } from "zod";

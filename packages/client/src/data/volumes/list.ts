@@ -1,4 +1,4 @@
-import { isDekuperError, type KeptSave, type KeptVolume } from "@dekuper/protocol";
+import { type KeptSave, type KeptVolume, mismatchedProtocolOf } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
@@ -26,7 +26,7 @@ export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "replica"
 export interface FoundVolumes {
   /** Sorted by the run that saved them, newest first, with outdated copies at the end. */
   readonly volumes: readonly Volume[];
-  /** Nodes that the account used recently, but that did not respond. */
+  /** Nodes that the account used recently, but that did not respond or have another protocol number. */
   readonly silent: readonly Address[];
 }
 
@@ -54,6 +54,8 @@ interface VolumeCopy {
 export interface VolumeSurvey extends Pick<FoundVolumes, "silent"> {
   readonly copies: readonly VolumeCopy[];
   readonly runs: readonly AccountOrder[];
+  /** The protocol numbers of the `silent` nodes that have another one. */
+  readonly protocols: ReadonlyMap<Address, number>;
 }
 
 /** The maximum number of nodes to query, starting with those of the newest runs. */
@@ -80,6 +82,7 @@ export async function surveyVolumes(search: VolumeSearch): Promise<VolumeSurvey>
     copies: found.flatMap(({ copies }) => copies),
     runs: found.flatMap(({ runs }) => runs).sort((one, other) => other.orderedAt - one.orderedAt),
     silent: [...new Set(found.flatMap(({ silent }) => silent))],
+    protocols: new Map(found.flatMap(({ protocols }) => [...protocols])),
   };
 }
 
@@ -137,10 +140,13 @@ async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): 
     0,
     MAX_NODES,
   );
+  const protocols = new Map<Address, number>();
   const ask = (node: Address) =>
     listCopiesAtNode(search, { node, ...owner }).catch((error: unknown) => {
       search.signal?.throwIfAborted();
-      return isDekuperError(error, "VERSION_UNSUPPORTED") ? [] : undefined;
+      const protocol = mismatchedProtocolOf(error);
+      if (protocol !== undefined) protocols.set(node, protocol);
+      return undefined;
     });
   const answers = await Promise.all(
     nodes.map((node) => (search.unasked?.includes(node) ? undefined : ask(node))),
@@ -149,6 +155,7 @@ async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): 
     runs,
     copies: answers.flatMap((copies) => copies ?? []),
     silent: nodes.filter((_, at) => answers[at] === undefined),
+    protocols,
   };
 }
 

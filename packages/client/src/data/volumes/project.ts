@@ -1,4 +1,12 @@
-import { DekuperError, type FolderTree, msg, subject, type TaskFile, type TaskKey } from "@dekuper/protocol";
+import {
+  DekuperError,
+  type FolderTree,
+  msg,
+  protocolMismatch,
+  subject,
+  type TaskFile,
+  type TaskKey,
+} from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -106,9 +114,22 @@ export const unreachableVolumeError = (
     },
   );
 
+function mismatchedVolumeError(
+  name: string,
+  { node, provider }: OrderedLease,
+  protocol: number,
+): DekuperError {
+  const { code, message, hint, details } = protocolMismatch("node", protocol);
+  return new DekuperError(code, msg`${subject("volumes")}${name} was last at ${provider}. ${message}`, {
+    details: { ...details, field: "volumes", node },
+    hint: `${hint} To begin with an empty volume, give it another name.`,
+  });
+}
+
 /**
  * Finds the newest state of each of a task's named volumes. Throws `INPUT_MISSING` if the node that last had a volume does
- * not respond, unless its lease was abandoned. Throws `TASK_FILE_INVALID` if the volumes do not fit in the task's storage.
+ * not respond, or `VERSION_UNSUPPORTED` if it has another protocol number, unless its lease was abandoned. Throws
+ * `TASK_FILE_INVALID` if the volumes do not fit in the task's storage.
  */
 export async function locateVolumes<Task extends SizedTask & { readonly project?: Project | undefined }>(
   task: Task,
@@ -156,7 +177,10 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
     const lost = knownAt > (saves[0]?.savedAt ?? 0) && { lostSaveAt: knownAt };
     if (!silent.includes(last.node)) return { ...found, ...lost, holders: [...found.holders, last.node] };
     if (isGivenUp) return { ...found, missed: last.provider };
-    throw unreachableVolumeError(name, last);
+    const protocol = survey.protocols.get(last.node);
+    throw protocol === undefined
+      ? unreachableVolumeError(name, last)
+      : mismatchedVolumeError(name, last, protocol);
   });
   const bytes = named.reduce((sum, { newest }) => sum + volumeBytesOf(newest), 0);
   const mib = Math.ceil((bytes + spec.inputBytes) / 2 ** 20);

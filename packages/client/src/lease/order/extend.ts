@@ -52,7 +52,7 @@ const POLL_MS = 300;
 
 /**
  * Gives a running task more time at the same price. Either all of its leases are extended or none is. Throws `WRONG_STATE`
- * if the run has ended or a node declines, and `VERSION_UNSUPPORTED` if the contracts or a node are too old.
+ * if the run has ended or a node declines, and `VERSION_UNSUPPORTED` if the contracts are too old, or a node has another protocol number.
  */
 export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const { market, run, seconds, signal } = options;

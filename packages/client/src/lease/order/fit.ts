@@ -136,7 +136,6 @@ function excessGpuChargeOf(
   const [machine] = machines
     .filter((one) => roomFor(need, one) > 0)
     .sort((one, other) => Number(workerRateOn(one, rates, need) - workerRateOn(other, rates, need)));
-  // An offer without a price for each machine charges only for the GPUs that a task requests.
   if (machine?.gpuHour === undefined) return undefined;
   const gpusFor = (kind: keyof WorkerSize) => (need[kind] * machine.gpus) / machine[kind];
   const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * PRICE_WARNING_FACTOR);

@@ -25,9 +25,10 @@ export async function pullFromBucket(parts: readonly TreePart[], options: PullOp
   const singles: PackedChunk[] = [];
   await inParallel(await groupByPack(parts), PARALLEL_TRANSFERS, async (pack) => {
     for (let left = pack; left.length > 0; ) {
-      const { missing, mayRepeat } = await requestChunks(left, options);
-      if (!mayRepeat) singles.push(...missing);
-      left = mayRepeat ? missing : [];
+      const missing = await requestChunks(left, options);
+      const isStuck = missing.length === left.length;
+      if (isStuck) singles.push(...missing);
+      left = isStuck ? [] : missing;
     }
   });
   // Asking for one chunk at a time gets past a damaged chunk, and suits a very slow link.
@@ -58,10 +59,11 @@ async function groupByPack(parts: readonly TreePart[]): Promise<(readonly Packed
   return lists;
 }
 
+/** Returns the chunks that the node still lacks. */
 async function requestChunks(
   chunks: readonly PackedChunk[],
   { links, node, lease: { taskId, index }, onPulled, signal }: PullOptions,
-): Promise<{ readonly missing: readonly PackedChunk[]; readonly mayRepeat: boolean }> {
+): Promise<readonly PackedChunk[]> {
   const [{ part: first }, ...others] = chunks as readonly [PackedChunk, ...PackedChunk[]];
   const { name: digest, rank, link } = first as Required<TreePart>;
   const more = others.map(({ part, ...range }) => ({ digest: part.name, ...range }));
@@ -69,12 +71,11 @@ async function requestChunks(
     // The URL is signed again, because a large download may outlast the first signature.
     const request = { taskId, index, digest, ...(await link()), ...(rank !== undefined && { rank }) };
     const answer = await links.ask(node, "pull", { ...request, ...(more.length > 0 && { more }) }, signal);
-    const lacks = new Set(answer.missing ?? more.map((_, at) => at + 1));
+    const lacks = new Set(answer.missing);
     onPulled(chunks.flatMap(({ part }, at) => (lacks.has(at) ? [] : part)));
-    const missing = chunks.filter((_, at) => lacks.has(at));
-    return { missing, mayRepeat: answer.missing !== undefined && missing.length < chunks.length };
+    return chunks.filter((_, at) => lacks.has(at));
   } catch {
     signal?.throwIfAborted();
-    return { missing: chunks, mayRepeat: false }; // in the end, the caller uploads them instead
+    return chunks; // in the end, the caller uploads them instead
   }
 }

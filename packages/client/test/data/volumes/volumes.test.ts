@@ -3,7 +3,15 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { FolderTree, replicaOfVolume, type SourceFile, sealerOf, type TreeOptions } from "@dekuper/protocol";
+import {
+  FolderTree,
+  PROTOCOL,
+  protocolMismatch,
+  replicaOfVolume,
+  type SourceFile,
+  sealerOf,
+  type TreeOptions,
+} from "@dekuper/protocol";
 import { pad } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
@@ -69,6 +77,14 @@ describe("a volume", () => {
         code: "INPUT_MISSING",
         message: /data was last at Halle 4/,
       });
+  });
+
+  it("is not taken for empty if its last provider has another protocol number", async () => {
+    const links = { ask: () => Promise.reject(protocolMismatch("node", PROTOCOL - 1)) };
+    await assert.rejects(locateAfter("completed", { links }), {
+      code: "VERSION_UNSUPPORTED",
+      message: /data was last at Halle 4\. The provider must upgrade/,
+    });
   });
 
   it("goes on without a provider that was given up only if the user agrees", async () => {

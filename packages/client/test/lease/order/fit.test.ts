@@ -256,11 +256,6 @@ describe("a setting that raises the price", () => {
     const message = "A worker with 8Gi of memory pays for 2.67 GPUs at p0, not 1. The price includes this.";
     deepEqual(warnings, [{ kind: "raised-price", message }]);
   });
-
-  it("is none at a provider of release 0.1.0, which sells only GPUs", async () => {
-    const old = machine(8, 40, 24, 250, { gpuHour: undefined });
-    deepEqual((await search("gpu: 1\nmemory: 8Gi", { machines: [old] })).warnings, []);
-  });
 });
 
 describe("the CUDA version of an image", async () => {
