@@ -3,7 +3,7 @@ import { watchRun } from "@dekuper/client";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
 import type { RunEvent } from "../../packages/client/src/lease/watch/watch-options.ts";
 import type { Run } from "../../packages/client/src/model/run.ts";
-import { checkpointFolder } from "../../packages/client/src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../packages/client/src/node/checkpoint-folder.ts";
 import { root } from "../lib/run-suite.ts";
 import type { Consumer, ScriptTask } from "./consumer.ts";
 import { until } from "./until.ts";
@@ -48,7 +48,7 @@ export class TrainingWatch {
   ): Promise<TrainingWatch> {
     const [watch, change] = [new TrainingWatch(consumer), { ...ENDLESS, ...more }];
     const run = await consumer.startExample(name, change, at);
-    const checkpoints = (site: number) => checkpointFolder(consumer.state.path(run.taskId, `${site}`));
+    const checkpoints = (site: number) => openCheckpointStore(consumer.state.path(run.taskId, `${site}`));
     const replace = async (lost: Run, site: number): Promise<Run> => {
       const task = await consumer.load(resolve(root, "examples", name, "task.yaml"), change, {
         salt: lost.spec.salt,

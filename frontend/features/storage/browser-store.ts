@@ -23,8 +23,6 @@ const DATABASE_SCHEMA: DatabaseSchema = {
     2: { drafts: dropAfterBackup, runs: dropAfterBackup, endings: dropAfterBackup, results: dropAfterBackup },
   },
 };
-/** Version of the stored data. */
-export const DATABASE_VERSION = DATABASE_SCHEMA.version;
 
 /**
  * Opens an IndexedDB store, whose values may contain files, bytes and bigints. Data that the browser refuses to store is

@@ -13,7 +13,7 @@ export { canonicalJson, parseJson, toJson, tryParseJson } from "./base/canonical
 export { address as addressSchema } from "./base/codecs.ts";
 export { type CsvCell, toCsv } from "./base/csv.ts";
 export { type Digest, digestOf, saltedDigest } from "./base/digest.ts";
-export { catalogue, type ErrorCode, type ErrorEntry } from "./base/error-catalogue.ts";
+export { catalogue, type ErrorCode } from "./base/error-catalogue.ts";
 export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";
 export { inParallel } from "./base/in-parallel.ts";
 export {
@@ -39,7 +39,6 @@ export { shellQuote, singleQuoted } from "./base/shell-quote.ts";
 export { decodeFile, decodeText } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {
-  AMOUNT,
   formatAmount,
   formatBytes,
   formatMiB,
@@ -52,7 +51,6 @@ export {
   parseSeconds,
   parseVCpus,
   parseWorkers,
-  unreadable,
 } from "./base/units.ts";
 export { allowanceTypedData, isOpenAllowance, MAX_ALLOWANCE_DEPTH } from "./chain/allowance.ts";
 export {
@@ -80,7 +78,7 @@ export {
 } from "./chain/deployment.ts";
 export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export type { Extension } from "./chain/extension.ts";
-export { type ExtensionTerms, extensionTypedData, signedExtension } from "./chain/extension.ts";
+export { extensionTypedData, signedExtension } from "./chain/extension.ts";
 export { formatCost, formatMoney, formatNumber, type Token } from "./chain/format-money.ts";
 export {
   ADVISED_ORDERS,
@@ -121,7 +119,6 @@ export {
   MAX_OFFER_BYTES,
   MAX_RELAYS,
   type NodeOffer,
-  nodeOfferSchema,
 } from "./chain/offer.ts";
 export {
   CLAIM_SECONDS,
@@ -140,24 +137,14 @@ export {
 export { ownRpcUrls } from "./chain/own-rpcs.ts";
 export { lowestRateOf, type PricedMachine, SMALL_CONTROLLER, workerRateOn } from "./chain/price.ts";
 export type { Quote } from "./chain/quote.ts";
-export {
-  QUOTE_SECONDS,
-  type QuoteTerms,
-  quoteSchema,
-  quoteSigner,
-  quoteTypedData,
-  signedQuote,
-} from "./chain/quote.ts";
+export { QUOTE_SECONDS, quoteSigner, quoteTypedData, signedQuote } from "./chain/quote.ts";
 export { readMany, readNumbers, readNumbersOrZeros } from "./chain/read-many.ts";
 export {
-  isKnownOutcome,
   type KnownOutcome,
   type Outcome,
-  outcomes,
   type ResultStatement,
   resultDigest,
   resultSigner,
-  resultStatementSchema,
   resultTypedData,
 } from "./chain/result.ts";
 export { readRevision } from "./chain/revision.ts";
@@ -189,7 +176,7 @@ export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt
 export { incidentsSchema, type WorkerIncident } from "./sealed/incidents.ts";
 export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
 export { parseLongJson } from "./sealed/long-json.ts";
-export { newPartMemory, PartMemory, type SharedBytes } from "./sealed/part-memory.ts";
+export { PartMemory } from "./sealed/part-memory.ts";
 export {
   byPath,
   MAX_PATH_BYTES,
@@ -203,7 +190,6 @@ export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
 export {
   type FolderMetadata,
   FolderTree,
-  inputChanged,
   type PartNames,
   type Piece,
   partOf,
@@ -239,7 +225,6 @@ export {
   partsOf,
   type ReadPart,
   sealBundle,
-  skipReasons,
   type TreeFile,
   type TreeIndex,
   type TreeRoot,
@@ -260,10 +245,8 @@ export {
 } from "./task/default-resources.ts";
 export {
   closedTo,
-  DESTINATIONS,
   destinationSchema,
   destinationSets,
-  destinationsSchema,
   LOCAL_MARKET,
   MAX_DESTINATIONS,
   namesOf,
@@ -286,7 +269,6 @@ export {
   MAX_SEATS,
   MAX_TRIALS,
   ranksOfSeat,
-  type Seat,
   type TaskGroup,
   workersOfSeats,
 } from "./task/group.ts";
@@ -299,7 +281,6 @@ export {
   listHubFiles,
 } from "./task/hub-listing.ts";
 export {
-  type ImageReference,
   isImageByDigest,
   isLabImage,
   LAB_REGISTRY,
@@ -325,7 +306,6 @@ export {
   privateBytesOf,
   remoteInputsSchema,
   type WantedLinks,
-  wantedLinksSchema,
 } from "./task/remote-inputs.ts";
 export { rerunProblem } from "./task/rerun.ts";
 export {
@@ -334,11 +314,9 @@ export {
   isolationClasses,
   type Machine,
   type Misfit,
-  machineSchema,
   markSimulated,
   misfitOf,
   type Resources,
-  resourcesSchema,
   roomFor,
   runsCuda,
 } from "./task/resources.ts";
@@ -360,7 +338,6 @@ export {
   type Envelope,
   encodeSpec,
   envelopeOf,
-  envelopeSchema,
   fewestOf,
   graceOf,
   handOverSeconds,
@@ -384,7 +361,7 @@ export {
 } from "./task/spec.ts";
 export { LARGE_FILE_BYTES, lastWriteOf, stateFilesOf } from "./task/state-files.ts";
 export { formatStopSignal, parseStopSignal } from "./task/stop-signal.ts";
-export { type Template, type TemplateName, templateNames, templates } from "./task/templates.ts";
+export { templates } from "./task/templates.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { parseTaskFile, taskDocumentOf, withLine } from "./task-file/read.ts";
@@ -403,7 +380,6 @@ export {
   isVariableName,
   MAX_TASK_FILE_BYTES,
   type TaskFile,
-  taskFileJsonSchema,
   taskFileSchema,
   tooLargeError,
 } from "./task-file/task-file.ts";
@@ -447,7 +423,7 @@ export {
 } from "./wire/channels.ts";
 export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
-export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
+export { encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
 export { keepGossiping } from "./wire/gossip-streams.ts";
 export {
   describeThrottling,
@@ -469,11 +445,7 @@ export {
   PRESENCE_TIMEOUT_MS,
 } from "./wire/heartbeat.ts";
 export type { Presence } from "./wire/heartbeat-book.ts";
-export {
-  HeartbeatBook,
-  type HeartbeatVerdict,
-  MIN_HEARTBEAT_GAP_MS,
-} from "./wire/heartbeat-book.ts";
+export { HeartbeatBook, MIN_HEARTBEAT_GAP_MS } from "./wire/heartbeat-book.ts";
 export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
 export {
   type HubFileAccess,
@@ -547,21 +519,15 @@ export {
   type RunStatus,
   runPhases,
   type WorkerState,
-  workerStates,
 } from "./wire/run-status.ts";
 export type { PathFinding } from "./wire/shared-paths.ts";
 export type { SiteLink } from "./wire/sites.ts";
 export {
-  doorSchema,
   endpointSchema,
   type LinksOffer,
-  linksOfferSchema,
   type Measured,
   type Member,
-  measuredSchema,
-  memberSchema,
   ranksOfSite,
-  siteLinkSchema,
   siteOf,
   workersOfSite,
 } from "./wire/sites.ts";
@@ -577,12 +543,10 @@ export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wi
 export {
   mismatchedProtocolOf,
   newerThanThis,
-  nodeTooOld,
   protocolMismatch,
   whoMustUpgrade,
 } from "./wire/version-errors.ts";
 export {
-  CACHES,
   cacheBytesOf,
   ENVIRONMENT_CACHE,
   type KeptSave,
@@ -594,7 +558,6 @@ export {
 } from "./wire/volumes.ts";
 export { withWholeWrites } from "./wire/whole-writes.ts";
 export {
-  type SessionPiece,
   type SessionStream,
   sessionFrame,
   sessionStreams,

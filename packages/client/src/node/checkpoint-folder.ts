@@ -24,15 +24,6 @@ const CHUNK_FILE_PATTERN = /^0x[0-9a-f]{64}/;
 /** Number of files to check concurrently. */
 const STAT_CONCURRENCY = 16;
 
-/**
- * Stores a run's last two checkpoints in a folder, with a file for each encrypted chunk and a manifest for each
- * checkpoint. If the training step goes backwards, the checkpoint from before is also retained until training passes its
- * step.
- */
-export function checkpointFolder(folder: string): CheckpointStore {
-  return openCheckpointStore(folder);
-}
-
 interface CheckpointStoreOptions {
   /** The folder to name in errors, if it is more familiar to the user than the store's own. */
   readonly within?: string;
@@ -40,6 +31,11 @@ interface CheckpointStoreOptions {
   lender?(): Promise<string | undefined>;
 }
 
+/**
+ * Stores a run's last two checkpoints in a folder, with a file for each encrypted chunk and a manifest for each
+ * checkpoint. If the training step goes backwards, the checkpoint from before is also retained until training passes its
+ * step.
+ */
 export function openCheckpointStore(
   folder: string,
   { within = folder, lender }: CheckpointStoreOptions = {},

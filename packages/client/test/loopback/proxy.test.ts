@@ -99,7 +99,7 @@ describe("a program behind a proxy", () => {
   it("learns which proxy refuses a webhook, and shows no path of it", async (t) => {
     const { host } = await startProxy(t, "403 Forbidden");
     const program = `(await import("${import.meta.resolve("@dekuper/protocol/node")}")).useProxy();
-      console.log(await (${source("run/health/notifications.ts")}).callWebhook("https://${BEHIND}/secret", {}));`;
+      await (${source("task/webhook.ts")}).postNotification("https://${BEHIND}/secret", {}).catch(({ message }) => console.log(message));`;
     assert.equal(await printedBy(program, host), `the proxy ${host} refuses ${BEHIND}:443 (403)`);
   });
 });

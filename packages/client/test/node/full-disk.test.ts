@@ -7,7 +7,7 @@ import { folderSink } from "@dekuper/client/node";
 import type { Digest, RunStatus } from "@dekuper/protocol";
 import { fetchCheckpoint } from "../../src/lease/resume/fetch-checkpoint.ts";
 import type { RunEvent } from "../../src/lease/watch/watch-options.ts";
-import { checkpointFolder } from "../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../src/node/checkpoint-folder.ts";
 import { address } from "../builders.ts";
 import { copyCheckpoint } from "../memory-stores.ts";
 import { asRoot, smallDisk } from "../small-disk.ts";
@@ -18,7 +18,7 @@ const saveOf = (letter: string, size: number) => outputOf(letter.repeat(size * M
 
 describe("a full disk of this machine", asRoot, () => {
   const copy = async (
-    store: ReturnType<typeof checkpointFolder>,
+    store: ReturnType<typeof openCheckpointStore>,
     letter: string,
     size: number,
     links = outputs,
@@ -30,7 +30,7 @@ describe("a full disk of this machine", asRoot, () => {
 
   it("costs the checkpoint before the last only if the next one fits then, and never the last", async (t) => {
     const { folder } = smallDisk(t, 9);
-    const store = checkpointFolder(folder);
+    const store = openCheckpointStore(folder);
     for (const letter of "abc") await copy(store, letter, 2);
     const held = [await store.newest(), await store.previous?.()];
     equal(held[0]?.digest, (await saveOf("c", 2)).digest);
@@ -69,7 +69,7 @@ describe("a full disk of this machine", asRoot, () => {
     let status: RunStatus = { ...running, checkpoint };
     const asked: string[] = [];
     const ask = async (_: unknown, kind: string) => asked.push(kind) && status;
-    const [market, store] = [marketOf(), checkpointFolder(join(disk.folder, "0"))];
+    const [market, store] = [marketOf(), openCheckpointStore(join(disk.folder, "0"))];
     const notices: (RunEvent & { kind: "notice" })[] = [];
     const links = linksOf([], { ...outputs, ask });
     for await (const event of watchRun({ market, links, key, run, checkpoints: () => store })) {

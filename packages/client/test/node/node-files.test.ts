@@ -6,7 +6,7 @@ import { runFolder } from "@dekuper/client/node";
 import { digestOf } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { checkpointFolder } from "../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../src/node/checkpoint-folder.ts";
 import { connect } from "../../src/node/connect.ts";
 import { isLog } from "../../src/node/result-files.ts";
 import { aRun } from "../builders.ts";
@@ -30,7 +30,7 @@ describe("runFolder", () => {
 
 describe("checkpointFolder", () => {
   it("keeps the parts of the last two checkpoints, and of the one that is on its way", async () => {
-    const store = checkpointFolder(join(folder, "checkpoints"));
+    const store = openCheckpointStore(join(folder, "checkpoints"));
     const save = async (text: string) => {
       const bytes = stringToBytes(text);
       const part = { name: digestOf(bytes), size: bytes.length };

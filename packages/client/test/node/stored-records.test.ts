@@ -11,7 +11,7 @@ import type { Market } from "../../src/chain/market.ts";
 import type { RecordFormat } from "../../src/model/record-format.ts";
 import type { Run } from "../../src/model/run.ts";
 import { decodeRun, encodeRun, readableRuns } from "../../src/model/stored-run.ts";
-import { checkpointFolder } from "../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../src/node/checkpoint-folder.ts";
 import { readState } from "../../src/node/folder-state.ts";
 import { readRecord, writeRecord } from "../../src/node/record-file.ts";
 import { aRun, aSpec } from "../builders.ts";
@@ -177,7 +177,7 @@ for (const fixture of readdirSync(FIXTURES).filter((name) => /^\d/.test(name))) 
 
     it("give the checkpoint and its parts", async () => {
       const folder = join(released(), "checkpoints");
-      const store = checkpointFolder(folder);
+      const store = openCheckpointStore(folder);
       await store.retain(new Set());
       const newest = await store.newest();
       deepEqual(newest, jsonOf(folder, "newest.json"));
@@ -207,7 +207,7 @@ for (const fixture of readdirSync(FIXTURES).filter((name) => /^\d/.test(name))) 
       for (const path of files) writeFileSync(path, '{"version":99}');
       const before = readdirSync(folder, { recursive: true });
       const error = { code: "VERSION_UNSUPPORTED" };
-      const store = checkpointFolder(join(folder, "checkpoints"));
+      const store = openCheckpointStore(join(folder, "checkpoints"));
       await rejects(store.newest(), error);
       await rejects(store.retain(new Set()), error);
       await rejects(store.commit({ digest: "0x12", size: 0, takenAt: 0, parts: [] }), error);

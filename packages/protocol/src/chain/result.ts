@@ -25,13 +25,8 @@ export const outcomes = [
   "CutOff",
 ] as const;
 export type KnownOutcome = (typeof outcomes)[number];
-/** How a command ended. Nodes on a newer Dekuper version may report other values. See `isKnownOutcome`. */
+/** How a command ended. Nodes on a newer Dekuper version may report other values. An unknown one never means success. */
 export type Outcome = KnownOutcome | (string & {});
-
-/** Tells whether this Dekuper version knows an outcome. An unknown outcome never means success. */
-export function isKnownOutcome(outcome: string): outcome is KnownOutcome {
-  return (outcomes as readonly string[]).includes(outcome);
-}
 
 /**
  * A node's statement about a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve

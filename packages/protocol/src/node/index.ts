@@ -2,14 +2,12 @@
 
 export { holdDataChannels } from "./data-channels.ts";
 export { containsAddress, toBlockList, toCidr } from "./ip-ranges.ts";
-export { encryptKeystore, LIGHT_SCRYPT, readKeystore, STANDARD_SCRYPT, writeKeystore } from "./keystore.ts";
-export { guardedAgent, proxyEnvOf, useProxy } from "./proxy.ts";
-export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses.ts";
+export { encryptKeystore, LIGHT_SCRYPT, readKeystore, writeKeystore } from "./keystore.ts";
+export { proxyEnvOf, useProxy } from "./proxy.ts";
+export { closedAddresses, isPublicAddress } from "./public-addresses.ts";
 export {
-  fetchPublic,
   findImage,
   labRegistryFetch,
-  type RegistryAnswer,
   type RegistryFetch,
   type RegistryImage,
   readImageConfig,
@@ -18,4 +16,3 @@ export {
 } from "./registry.ts";
 export { openInThread, threadSealer } from "./seal-threads.ts";
 export { Secret } from "./secret.ts";
-export { Threads } from "./threads.ts";

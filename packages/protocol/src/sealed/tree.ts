@@ -100,7 +100,6 @@ const entriesSchema = z.object({
   /** Empty folders, and folders with a mode other than 0o755. All other folders are implied by the file paths. */
   folders: z.array(folderSchema),
 });
-export type TreeEntries = z.output<typeof entriesSchema>;
 
 /** See docs/internals/data.md. Only the agent checks these paths, so a client must never use them on its disk. */
 const podOnlySchema = z.object({

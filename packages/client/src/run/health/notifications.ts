@@ -1,6 +1,5 @@
 import { isDekuperError } from "@dekuper/protocol";
-import { Duties, type Outcome } from "../../lease/duties.ts";
-import { errorMessageOf } from "../../model/end-messages.ts";
+import type { Duties, Outcome } from "../../lease/duties.ts";
 import { postNotification, type RunNotification } from "../../task/webhook.ts";
 
 const WEBHOOK = { type: "webhook" } as const;
@@ -25,10 +24,4 @@ export async function deliverNotification(
   if (outcome.kind === "skipped") outcome = await duties.persist(WEBHOOK, post, { mayRetry: () => false });
   if (outcome.kind === "failed") duties.failed(WEBHOOK, outcome.error, true);
   return outcome;
-}
-
-/** Posts a notification to a webhook. On failure, returns the reason, which omits the URL because it is a secret. */
-export async function callWebhook(url: string, news: RunNotification): Promise<string | undefined> {
-  const outcome = await deliverNotification(new Duties(""), url, news);
-  return outcome.kind === "failed" ? errorMessageOf(outcome.error) : undefined;
 }

@@ -110,21 +110,6 @@ export async function selectFiles(root: PickedFolder, isProject: boolean): Promi
   };
 }
 
-/** Returns a predicate for the paths excluded by the ignore files among `files`. Pass folders with a trailing slash. */
-export async function createExclusionMatcher(
-  files: readonly PickedFile[],
-  isProject: boolean,
-): Promise<(path: string) => boolean> {
-  const fs = pickedFileSystem(folderOfFiles(files));
-  const folders = [...new Set(files.map(({ path }) => folderOf(`${ROOT}/${path}`)))].sort();
-  let all = [dekuperRules(fs), ...otherToolsRules(fs), ...(isProject ? [await repositoryRules(fs)] : [])];
-  for (const folder of folders)
-    all = await Promise.all(all.map((rules) => rules.withFile(`${folder}/${rules.name}`, folder)));
-  const rules = all.reduce<UploadRules>(combineRules, IGNORE_PYCACHE);
-  return (path) =>
-    TOOL_PATH.test(path) || rules.ignores(`${ROOT}/${path.replace(/\/$/, "")}`, path.endsWith("/")) === true;
-}
-
 /** A folder is picked before its task file is known, so the rules of SkyPilot and dstack always apply. */
 const otherToolsRules = (fs: ProjectFileSystem): IgnoreFileStack[] => [dstackRules(fs), skyPilotRules(fs)];
 

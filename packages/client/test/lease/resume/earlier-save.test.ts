@@ -11,7 +11,7 @@ import { withSuccessor } from "../../../src/lease/order/successor.ts";
 import type { Run } from "../../../src/model/run.ts";
 import { type OrderedLease, withProgress } from "../../../src/model/run.ts";
 import { detectProgressReset } from "../../../src/model/steps.ts";
-import { checkpointFolder, openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "../../builders.ts";
 import { copyCheckpoint } from "../../memory-stores.ts";
 import {
@@ -129,7 +129,7 @@ describe("a follower whose script starts from zero", () => {
 
 describe("this machine's checkpoints", () => {
   const copy = async (
-    store: ReturnType<typeof checkpointFolder>,
+    store: ReturnType<typeof openCheckpointStore>,
     text: string,
     step?: number,
     links = outputs,
@@ -141,7 +141,7 @@ describe("this machine's checkpoints", () => {
 
   it("keep the one from before the steps fell back, until they have come further", async () => {
     const folder = scratchFolder();
-    const store = checkpointFolder(folder);
+    const store = openCheckpointStore(folder);
     await copy(store, "epoch 52", 52);
     for (const step of [1, 2, 3, 1, 2]) await copy(store, `epoch ${step}`, step);
     const to = await folderSink(join(scratchFolder(), "got"));
@@ -155,7 +155,7 @@ describe("this machine's checkpoints", () => {
 
   it("download no contents that the run before a resume has here", async () => {
     const [before, after] = [scratchFolder(), scratchFolder()];
-    await copy(checkpointFolder(before), "weights", 7);
+    await copy(openCheckpointStore(before), "weights", 7);
     let downloads = 0;
     const get: typeof outputs.get = (...asked) => {
       downloads++;

@@ -5,14 +5,14 @@ import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { Duties } from "../../../src/lease/duties.ts";
 import { RunCopier } from "../../../src/lease/watch/copies.ts";
-import { checkpointFolder } from "../../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
 import type { PeerConnections } from "../../../src/transport/connections.ts";
 import { aRun } from "../../builders.ts";
 import { key, outputOf, outputs } from "../../watch-builders.ts";
 
 for (const lost of ["checkpoint", "output"] as const)
   it(`this machine keeps the last whole snapshot if the provider goes before the next one's ${lost} has come`, async (t) => {
-    const [run, sink, store] = [aRun(), memorySink(), checkpointFolder(scratchFolder())];
+    const [run, sink, store] = [aRun(), memorySink(), openCheckpointStore(scratchFolder())];
     const statusAt = async (step: number) => ({
       ...({ phase: "running", attempt: 1, workers: ["running"] } as RunStatus),
       snapshot: { kind: "preferred", takenAt: step, step } as const,

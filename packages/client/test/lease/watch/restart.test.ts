@@ -9,7 +9,7 @@ import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { fetchCheckpoint } from "../../../src/lease/resume/fetch-checkpoint.ts";
 import { describeRestart } from "../../../src/lease/watch/warnings.ts";
-import { checkpointFolder } from "../../../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../../../src/node/checkpoint-folder.ts";
 import {
   away,
   key,
@@ -80,7 +80,7 @@ describe("the copy at home, when all workers start again", () => {
 });
 
 describe("the last two checkpoints", () => {
-  const checkpoints = (site: number) => checkpointFolder(join(folder, "checkpoints", `${site}`));
+  const checkpoints = (site: number) => openCheckpointStore(join(folder, "checkpoints", `${site}`));
   const textOf = async (options: Omit<Parameters<typeof fetchCheckpoint>[0], "key" | "run" | "sink">) => {
     const sink = memorySink();
     await fetchCheckpoint({ ...options, key, run, sink });

@@ -3,7 +3,7 @@ import { before, describe, it } from "node:test";
 import { choosePicked } from "@dekuper/client";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { readInputs } from "../../../src/node/inputs.ts";
-import { createExclusionMatcher, selectFiles } from "../../../src/task/inputs/picked-folder.ts";
+import { selectFiles } from "../../../src/task/inputs/picked-folder.ts";
 import { newHome } from "../../project-folder.ts";
 
 type Tree = Record<string, string | Buffer<ArrayBuffer>>;
@@ -71,11 +71,17 @@ it("takes paths that begin with a slash or a dot", async () => {
   assert.deepEqual(uploaded(kept), ["a.py", "b/c.py"]);
 });
 
-it("exclusionsIn applies each ignore file to its own folder", async () => {
-  const isExcluded = await createExclusionMatcher(
-    picked({ "a/.gitignore": "out/", ".dekuperignore": "*.csv" }),
-    true,
+it("applies each ignore file to its own folder", async () => {
+  const files = {
+    "a/.gitignore": "out/",
+    ".dekuperignore": "*.csv",
+    "a/out/x": "",
+    "b/out/x": "",
+    "b/X.CSV": "",
+  };
+  const { kept } = await choosePicked(picked(files), true);
+  assert.deepEqual(
+    uploaded(kept).filter((path) => !path.endsWith("ignore")),
+    ["b/out/x"],
   );
-  const paths = ["a/out/", "a/out/x", "b/out/", "a/", "b/X.CSV", ".git/"];
-  assert.deepEqual(paths.filter(isExcluded), ["a/out/", "a/out/x", "b/X.CSV", ".git/"]);
 });
