@@ -69,7 +69,26 @@ function sharedRunsOf({ account, folder }: NodeDekuper): RunStore {
     load: async (taskId) => (await all()).find((run) => run.taskId === taskId),
     save: async (run) => {
       await runFolder(folder).save(run);
-      await migrateRunFiles(folder, fullAccountOf({ account }).host);
+      const { host } = fullAccountOf({ account });
+      await migrateRunFiles(folder, host);
+      // A migration only takes a run forwards, but a move that is called off goes back to its old lease.
+      const id = (await host.store.all(false)).find((record) => record.run?.taskId === run.taskId)?.id;
+      if (id === undefined) return;
+      const release = await host.locks.take(`record ${id}`);
+      try {
+        const record = await host.store.load(id);
+        if (
+          record?.run !== undefined &&
+          record.run.leases.some(({ taskId }, at) => taskId !== run.leases[at]?.taskId)
+        )
+          await host.store.save({
+            ...record,
+            run: { ...record.run, leases: run.leases },
+            revision: record.revision + 1,
+          });
+      } finally {
+        release();
+      }
     },
   };
 }
