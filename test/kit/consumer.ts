@@ -77,10 +77,7 @@ function sharedRunsOf({ account, folder }: NodeDekuper): RunStore {
       const release = await host.locks.take(`record ${id}`);
       try {
         const record = await host.store.load(id);
-        if (
-          record?.run !== undefined &&
-          record.run.leases.some(({ taskId }, at) => taskId !== run.leases[at]?.taskId)
-        )
+        if (record?.run?.leases.some(({ taskId }, at) => taskId !== run.leases[at]?.taskId))
           await host.store.save({
             ...record,
             run: { ...record.run, leases: run.leases },

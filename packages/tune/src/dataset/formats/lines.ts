@@ -65,7 +65,11 @@ function decoderFor(start: Uint8Array, wanted: string | undefined): InstanceType
   try {
     return new TextDecoder(encoding, { fatal: true });
   } catch {
-    throw dataError("encoding", `The encoding ${quoted(encoding)} is not supported.`, EXPORT_HINT);
+    throw dataError(
+      "encoding",
+      `The encoding ${quoted(encoding)} is not supported.`,
+      "Give its standard name, such as windows-1252 for what Windows calls ANSI in the West.",
+    );
   }
 }
 
