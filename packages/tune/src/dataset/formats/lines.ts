@@ -16,7 +16,6 @@ export type Bytes = Seekable | ReadableStream<Uint8Array>;
 export const MAX_ROW_LENGTH = 4_000_000;
 const CHUNK_BYTES = 256 * 1024;
 const LINE_END = /\r{0,2}\n|\r/;
-const EXPORT_HINT = "Export it as CSV in UTF-8, or as JSONL.";
 
 const OTHER_FORMATS = [
   ["\xd0\xcf\x11\xe0", "an old or encrypted Office document", "Save it as XLSX, without a password."],
