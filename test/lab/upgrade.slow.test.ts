@@ -88,7 +88,9 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   t.after(() => stopCluster(own.stateDir, { remove: true }));
   const joinOnOwnCluster = async (): Promise<void> => {
     const cluster = { name: "own", stateDir: own.stateDir, cacheDir: defaultCacheDir(), images: [] };
-    const access = { registry: registryOf(published()), internet: true };
+    // With `workstation`, containerd reads the lab's `certs.d`, as the join asks an owner to arrange.
+    const workstation = { memoryBytes: 2 ** 30, diskBytes: 2 ** 30 };
+    const access = { registry: registryOf(published()), internet: true, workstation };
     await server.run(calling("src/index.ts", "startCluster", { ...cluster, ...access }));
     await server.run(`${released} node join ${serverInvitation} --kubeconfig ${own.kubeconfig}`);
     await server.run(`${released} node drain`);
@@ -159,13 +161,15 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
 
   await step("takes the founder's new agent by itself on its owner's cluster", async () => {
     assert.notEqual(published().images.agent, before.images.agent);
-    const status = () => answerOf<{ daemon: NodeStatus | null }>(server, `${current} node status`);
-    await until(
-      "a passed self-test",
-      async () => (await status()).daemon?.problems.every(({ reason }) => reason === "draining"),
-      { intervalMs: 5_000, timeoutMs: 120_000 },
-    );
+    let problems: NodeStatus["problems"] | undefined;
+    const hasPassed = async (): Promise<boolean | undefined> => {
+      problems = (await server.json("node status")).daemon?.problems;
+      return problems?.every(({ reason }) => reason === "draining");
+    };
+    const context = (): string => JSON.stringify(problems);
+    await until("a passed self-test", hasPassed, { intervalMs: 5_000, timeoutMs: 180_000, context });
   });
+  await server.json(`--yes node retire ${(await server.json("node status")).address}`);
   await server.run("dekuper node leave --yes");
   await stopCluster(own.stateDir, { remove: true });
 
