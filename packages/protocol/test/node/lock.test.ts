@@ -83,7 +83,7 @@ describe("the lock", () => {
   ] as const) {
     it(`deletes the claim of ${what}`, async () => {
       const path = join(folder, "stale");
-      writeFileSync(`${path}-${randomUUID()}.claim`, content);
+      writeFileSync(`${path}-${randomUUID()}.json`, content);
       (await acquireLock(path)).release();
       assert.deepEqual(claimsOf("stale"), []);
     });

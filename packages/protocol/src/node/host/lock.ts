@@ -37,8 +37,8 @@ export class LockHeldError extends Error {
   }
 }
 
-/** A claim's name is its lock's, and then this. Releases up to 0.6.0 end theirs in `.json`. */
-const CLAIM = /-[0-9a-f-]{36}\.(claim|json)$/;
+/** A claim's name is its lock's, and then this. */
+const CLAIM = /-[0-9a-f-]{36}\.json$/;
 /** The longest pause between two tries. Each pause is random, so that two processes do not collide again. */
 const MAX_PAUSE_MS = 200;
 
@@ -104,7 +104,7 @@ function pause(turn: Turn, ms: number, signal: AbortSignal | undefined): Promise
 
 /** Returns what withdraws the claim, or undefined if another process has claimed the lock too. */
 function claim(path: string, logFile: string | undefined): (() => void) | undefined {
-  const own = `${path}-${randomUUID()}.claim`;
+  const own = `${path}-${randomUUID()}.json`;
   mkdirSync(dirname(path), { recursive: true });
   writeFileAtomically(own, JSON.stringify({ process: ownIdentity(), logFile }), {
     mode: 0o644,
