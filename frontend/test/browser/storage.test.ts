@@ -131,11 +131,13 @@ describe("the browser's database", () => {
       )?.[0],
       rest: [await app.browserStore("endings").all(), await app.browserStore("histories").all()],
     }));
+    const stored = JSON.parse(record);
     assert.deepEqual(
       { ...found, runs: found.runs.map((run) => JSON.parse(encodeRun(run))) },
       {
         key: { secret, isSafe: true },
-        runs: [JSON.parse(record)],
+        // Reading adds the one fact that the release left implicit.
+        runs: [{ ...stored, leases: stored.leases.map((lease: object) => ({ ...lease, saveFormat: 1 })) }],
         draft: "forty-two",
         result: 7,
         rest: [[{ outcome: "Success" }], [{ attempt: 2 }]],

@@ -2,12 +2,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  clusterLayout,
-  readSharedFolders,
-  type SharedFolder,
-  writeSharedFolders,
-} from "@dekuper/kubernetes";
+import { clusterLayout, readSharedFolders, type SharedFolder, writeSharedFolders } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
 import { acquireLock } from "@dekuper/protocol/host";
 import {
