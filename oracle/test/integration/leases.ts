@@ -40,9 +40,12 @@ const drivers: ClusterDriver[] = [];
 after(() => Promise.all(drivers.map((driver) => driver.stop())));
 
 /** Starts a driver, of a new node unless it is given one. It is stopped when the run ends, at the latest. */
-export async function openDriver(options: Partial<KubernetesDriverOptions> = {}): Promise<TestDriver> {
+export async function openDriver(
+  options: Partial<KubernetesDriverOptions> = {},
+  create = createKubernetesDriver,
+): Promise<TestDriver> {
   const { node = bytesToHex(randomBytes(20)) } = options;
-  const driver = createKubernetesDriver({
+  const driver = create({
     kubeconfig: oracleAccount,
     agentImage: imageOf("agent"),
     // The tests' pods share two cores: limits stay, requests shrink.
