@@ -43,7 +43,8 @@ export async function findTokenFiles(files: readonly FileEntry[]): Promise<Map<s
     );
     for (const [index, { source }] of batch.entries()) {
       const text = texts[index];
-      const tokens = text?.status === "fulfilled" && !text.value.includes("\0") && tokensInFile(text.value);
+      // Tokens are ASCII, so dropping NULs reveals them in any wide encoding.
+      const tokens = text?.status === "fulfilled" && tokensInFile(text.value.replaceAll("\0", ""));
       if (tokens && tokens.length > 0) found.set(source, tokens);
     }
   }

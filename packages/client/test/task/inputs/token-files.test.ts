@@ -4,6 +4,7 @@ import { parseTaskFile } from "@dekuper/protocol";
 import { tokensInFile } from "../../../../project/src/base/is-secret.ts";
 import { openFindings } from "../../../src/model/findings.ts";
 import { credentialsOf } from "../../../src/task/env/credentials.ts";
+import { findTokenFiles } from "../../../src/task/inputs/token-files.ts";
 import { layOutPicked } from "../../../src/task/picked-inputs.ts";
 import { secretValuesOf } from "../../../src/task/preview.ts";
 import { aHome } from "../../node/access/home.ts";
@@ -28,6 +29,15 @@ describe("a token in a file", () => {
       ["--index-url https://me:", RANDOM, "@pypi.example.org"],
     ])
       deepEqual(tokensInFile(`${before}${token}${after}`), [token]);
+  });
+
+  it("is found in UTF-16 and UTF-32 without a byte order mark", async () => {
+    const text = `HF_TOKEN=${HF}\n`;
+    const utf32 = Buffer.from(Uint32Array.from(text, (sign) => sign.charCodeAt(0)).buffer);
+    for (const bytes of [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16(), utf32]) {
+      const entry = { source: "a.txt", path: "a.txt", file: { size: bytes.length, read: async () => bytes } };
+      deepEqual([...(await findTokenFiles([entry as never]))], [["a.txt", [HF]]]);
+    }
   });
 
   it("is not found in code, data and manuals that only resemble one", () => {
