@@ -98,8 +98,8 @@ function fraction(match: RegExpExecArray, label: string, after: string): Counter
   if (isDate || total === 0 || value > total) return undefined;
   const unit = UNIT_AFTER_PATTERN.exec(after)?.[1];
   if (unit !== undefined) return { kind: unit === "epoch" ? "epoch" : "stepCount", label, value, total };
-  const hasWords = (label !== "" && label !== "epoch") || /^ [a-z]/.test(after);
-  return { kind: hasWords ? "other" : "bare", label, value, total };
+  const hasOtherLabel = (label !== "" && label !== "epoch") || /^ [a-z]/.test(after);
+  return { kind: hasOtherLabel ? "other" : "bare", label, value, total };
 }
 
 const toInteger = (digits: string): number => Number(digits.replace(/[,_]/g, ""));

@@ -62,7 +62,9 @@ export function diagnose(failure: Failure): Advice | undefined {
   if (kind === "failed" || kind === "time-limit" || kind === "idle") {
     const evidence = { ...failure, incidents };
     const found =
-      kind === "failed" ? findShortage(evidence) : (findCauseOfHang(evidence) ?? findLastWords(evidence));
+      kind === "failed"
+        ? findShortage(evidence)
+        : (findCauseOfHang(evidence) ?? findCauseInLastException(evidence));
     if (found !== undefined) return found.kind === "shm" ? moreSharedMemory(spec.resources) : found;
     return kind === "time-limit" ? doubled("duration", spec.duration + extendedSeconds) : undefined;
   }
@@ -79,7 +81,9 @@ export function diagnose(failure: Failure): Advice | undefined {
 const FATAL_SHORTAGES: readonly string[] = ["gpu-memory", "gpu", "module", "login"];
 
 /** A command that hangs after an exception runs into its time limit, where more time would only cost more. */
-function findLastWords(evidence: Parameters<typeof findShortage>[0]): ReturnType<typeof findShortage> {
+function findCauseInLastException(
+  evidence: Parameters<typeof findShortage>[0],
+): ReturnType<typeof findShortage> {
   const { lines = [] } = lastErrorIn(evidence.log, evidence.incidents) ?? {};
   const last = lines.findLast((line) => !OWN_NOTE.test(line)) ?? "";
   const found = /^[\w.]+Error: /.test(last) ? findShortage({ ...evidence, log: last }) : undefined;
