@@ -60,6 +60,8 @@ class Vllm(BaseHTTPRequestHandler):
         if self.path == "/health":
             server.gates["health"].wait()
             return 200, ""
+        if server.needs_key:
+            return 401, {"error": "Unauthorized"}
         if self.path == "/v1/models":
             return 200, {"data": [{"id": one} for one in ["base", *server.adapters]]}
         if self.path == "/metrics":
@@ -136,9 +138,10 @@ class Replica:
         self.test, self.port = test, free_port()
         self.name = f"127.0.0.1:{self.port}"
 
-    def start(self, refused=()):
+    def start(self, refused=(), needs_key=False, port=None):
         self.vllm = vllm = ThreadingHTTPServer(("127.0.0.1", 0), Vllm)
         vllm.adapters, vllm.loads, vllm.requests, vllm.paths, vllm.refused = {}, [], [], [], refused
+        vllm.needs_key = needs_key
         vllm.gates = {name: threading.Event() for name in ("health", "load", "completion")}
         for gate in vllm.gates.values():
             gate.set()
@@ -146,7 +149,7 @@ class Replica:
         threading.Thread(target=vllm.serve_forever, args=(0.02,), daemon=True).start()
         self.test.addCleanup(vllm.server_close)
         self.test.addCleanup(vllm.shutdown)
-        self.side = Side(self.test, "serve", "--port", str(vllm.server_port), "--listen", self.name)
+        self.side = Side(self.test, "serve", "--port", str(port or vllm.server_port), "--listen", self.name)
         return self
 
 
@@ -249,6 +252,18 @@ class Adapters(PoolTest):
 
 
 class Losses(PoolTest):
+    def test_the_log_says_once_why_each_server_has_never_joined(self):
+        absent, locked, elsewhere = Replica(self), Replica(self).start(needs_key=True), Replica(self)
+        elsewhere.start(port=free_port())
+        names = [one.name for one in (absent, locked, elsewhere)]
+        self.trainer = Side(self, "connect", *names, "--share", str(self.share), "--port", str(self.port))
+        for name, cause in zip(names, ("Connection refused", "remove --api-key", "nothing listens on port")):
+            self.trainer.until_logged(f"waiting for {name}: .*{cause}")
+        until("more checks", lambda: locked.vllm.paths.count("/v1/models") >= 3)
+        locked.vllm.needs_key = False
+        self.trainer.until_logged(f"{locked.name} has joined")
+        self.assertEqual(self.trainer.log().count("waiting for"), 3, self.trainer.log())
+
     def test_a_late_server_gets_the_newest_adapter_first_and_older_ones_on_demand(self):
         early, late = Replica(self).start(), Replica(self)
         self.connect(early, late)

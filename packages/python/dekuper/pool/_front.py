@@ -28,6 +28,7 @@ from dekuper.pool._http import ADAPTER, FAULTS, HELD, LOAD, UNLOAD, Address, Ans
 _CHECK_SECONDS = 1.0
 # How often a request may fail at servers that seem healthy. The request itself may be the cause.
 _ATTEMPTS = 3
+_MAX_CAUSES = 20
 # The POST routes that leave a server unchanged, so that any one server can answer them, even twice.
 _STATELESS = ("/v1/", "/inference/", "/tokenize", "/detokenize")
 
@@ -50,6 +51,7 @@ class _Server:
     client: Client
     is_alive: bool = False
     has_joined: bool = False
+    causes: set[str] = field(default_factory=set)  # why it is absent, as far as the log has said
     held: dict[str, str] = field(default_factory=dict)  # versions, by name
     # The models of the requests that are assigned to it, oldest first.
     requests: list[str] = field(default_factory=list)
@@ -228,12 +230,20 @@ class Front:
         with self._state:
             if server.has_joined:
                 log(f"lost {server.name} with {len(server.requests)} open requests: {cause}")
+                server.causes.add(str(cause))
+            self._explain(server, cause)
             if server.is_alive:
                 server.is_alive = server.has_joined = False
                 for adapter in self._adapters.values():
                     adapter.refusals.pop(server.name, None)
                 self._state.notify_all()
         server.client.break_calls()
+
+    def _explain(self, server: _Server, cause: Exception) -> None:
+        """Logs each new reason why a server takes no requests. A trainer would wait for it in silence."""
+        if not server.has_joined and str(cause) not in server.causes and len(server.causes) < _MAX_CAUSES:
+            server.causes.add(str(cause))
+            log(f"waiting for {server.name}: {cause}")
 
     def _update(self, server: _Server) -> None:
         while True:
@@ -245,7 +255,9 @@ class Front:
                     self._remove(server, change)
                 else:
                     self._send(server, change)
-            except FAULTS:
+            except FAULTS as error:
+                with self._state:
+                    self._explain(server, error)
                 time.sleep(_CHECK_SECONDS)  # The next health check says whether the server is lost.
 
     def _next_change(self, server: _Server) -> _Adapter | str | None:
@@ -266,6 +278,7 @@ class Front:
     def _join(self, server: _Server, adapter: str | None) -> None:
         if server.is_alive and not server.has_joined:
             server.has_joined = True
+            server.causes.clear()
             log(f"{server.name} has joined" + (f" with {adapter}" if adapter else ""))
             self._state.notify_all()
 

@@ -52,7 +52,10 @@ class Answer(NamedTuple):
         return Answer(status, json.dumps({"error": {"message": message, "code": status}}).encode())
 
     def summary(self) -> str:
-        return f"{self.status} {self.body[:300].decode(errors='replace')!r}"
+        text = self.body.decode(errors="replace")
+        with suppress(ValueError, KeyError, TypeError):
+            text = str(json_object(text)["error"]["message"])
+        return f"{self.status} {text[:300]!r}"
 
 
 class Request(BaseHTTPRequestHandler):

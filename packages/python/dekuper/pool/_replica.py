@@ -28,7 +28,7 @@ class _StoredAdapter:
 
 class Replica:
     def __init__(self, server: Address, scratch: Path) -> None:
-        self._server = Client(server)
+        self._server, self._port = Client(server), server[1]
         self._scratch = scratch
         self._adapters: dict[str, _StoredAdapter] = {}
         self._changing = threading.Lock()
@@ -54,7 +54,12 @@ class Replica:
         """Lists the versions of a healthy server's adapters by name. It asks, since the server may have restarted."""
         adapters = self._adapters.copy()
         for path in ("/health", "/v1/models"):
-            answer = self._server.call("GET", path)
+            try:
+                answer = self._server.call("GET", path)
+            except ConnectionRefusedError:
+                return Answer.error(503, f"nothing listens on port {self._port}; it is starting, or --port is wrong")
+            if answer.status in (401, 403):
+                return Answer.error(503, f"{path} needs a key, and the pool sends none; remove --api-key")
             if answer.status != 200:
                 return Answer.error(503, f"{path} answers {answer.status}")
         names = [model.get("id") for model in json_object(answer.body).get("data", [])]
