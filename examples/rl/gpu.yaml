@@ -28,4 +28,5 @@ roles:
       VLLM_ALLOW_RUNTIME_LORA_UPDATING: 1
       VLLM_SERVER_DEV_MODE: 1 # TRL reads /server_info
     inputs: [from: hf://Qwen/Qwen3-4B-Instruct-2507]
-    resources: { gpu: 24GB+, duration: 2h }
+    # vLLM is built for CUDA 13, and the model's bfloat16 needs Ampere.
+    resources: { gpu: 24GB+, capability: 8.0, cuda: "13.0", duration: 2h }

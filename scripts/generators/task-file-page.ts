@@ -88,7 +88,7 @@ A role inherits each top-level field that it does not set itself. These fields h
 | --- | --- |
 | \`env\`, \`resources\`, \`output\` | Merged with the top level's, key by key. Any other list or map, such as \`inputs\`, \`envFile\` or \`network\`, replaces the top level's. |
 | \`resources.duration\` | Default: the lead's. \`--duration\` sets it for all roles. |
-| \`resources.gpu: 0\` | Also drops the top level's \`cuda\` and \`interconnect\`. |
+| \`resources.gpu: 0\` | Also drops the top level's \`cuda\`, \`capability\` and \`interconnect\`. |
 | \`template\` | One that has an image, such as \`pytorch\`, replaces the top level's \`image\`. |
 | \`workers\` | The workers of each replica, all at one provider. It takes no range. |
 | \`rate\` | Limits each replica, and not their sum. |

@@ -15,4 +15,5 @@ it("dekuper.pool passes its tests on loopback", async (t) => {
 it("the example for GPUs, which no test can run, is a valid task file", async () => {
   const { roles = {} } = await readTaskFile(join(import.meta.dirname, "../../examples/rl/gpu.yaml"));
   assert.deepEqual(Object.keys(roles), ["trainer", "rollout"]);
+  assert.equal(Number(roles.rollout?.resources?.capability), 8);
 });

@@ -53,7 +53,7 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
         flags[name] === undefined ? [] : [[name, parseFlagWithSchema(name, flags[name], schemas[name])]],
       ),
     );
-  const { cuda, interconnect, ...withoutGpus } = file.resources;
+  const { cuda, capability, interconnect, ...withoutGpus } = file.resources;
   const isWithout = flags.gpu !== undefined && parseGpu(flags.gpu).count === 0;
   const hosts = flags.allowHost?.flatMap(
     (host) => parseFlagWithSchema("allow-host", host, shape.network) ?? [],

@@ -21,7 +21,8 @@ const formatRangeField = (most: number, fewest = most): string | number =>
 export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
   const { name, command, setup, network, resources, remoteInputs } = spec;
   const env = withoutMaskingVariables(spec.env);
-  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation, cuda, interconnect } = resources;
+  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation } = resources;
+  const { cuda, capability, interconnect } = resources;
   const { maxBytes, exclude } = spec.output;
   const file = {
     name,
@@ -52,6 +53,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
       shm: shmMiB ? formatMiB(shmMiB) : undefined,
       isolation,
       cuda,
+      capability,
       interconnect,
       duration: formatDurationField(spec.duration),
     },

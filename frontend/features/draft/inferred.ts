@@ -121,6 +121,7 @@ const dependencyFieldsOf = ({ setup, network, inputs = [], resources }: TaskFile
   network,
   inputs: inputs.flatMap(({ from, to }) => (from === "." ? [] : to === undefined ? from : { from, to })),
   "resources.cuda": resources.cuda,
+  "resources.capability": resources.capability,
 });
 
 /** Returns the updates for fields that the user has not changed. In lists, only inferred items are added or removed. */

@@ -28,11 +28,12 @@ export function HardwareTable({
 }
 
 function MachineSummary(machine: OfferedMachine) {
-  const { gpus, gpuModel, gpuMemoryMiB, cuda } = machine;
+  const { gpus, gpuModel, gpuMemoryMiB, capability, cuda } = machine;
   const details = [
     counted(machine.vCpus, "vCPU"),
     `${formatMbOrGb(machine.memoryMiB)} of memory`,
     `${formatMbOrGb(machine.storageMiB)} of disk`,
+    capability && `compute capability ${capability.toFixed(1)}`,
     cuda && `CUDA ${cuda}`,
     machine.interconnect === "rdma" && "RDMA",
   ];

@@ -151,11 +151,12 @@ function freeResourcesOf(
   const isWhole = kinds.every(({ resource, count }) => left(resource) === count);
   const hasRdma =
     fabric !== undefined && rdma !== undefined && isWhole && left(rdma.resource) >= rdma.devices;
-  return kinds.map(({ resource, gpuModel, gpuMemoryMiB, labelled }) => ({
+  return kinds.map(({ resource, gpuModel, gpuMemoryMiB, capability, labelled }) => ({
     ...machine,
     gpus: Math.max(0, left(resource)),
     gpuModel,
     ...(gpuMemoryMiB === undefined ? {} : { gpuMemoryMiB }),
+    ...(capability !== undefined && { capability }),
     ...(labelled && { labelled }),
     ...(isSimulated && { isSimulated }),
     ...(node.metadata?.labels?.[GPUS_BY_NAME_LABEL] === "true" && { isByNameOnly: true }),
@@ -176,7 +177,7 @@ function groupMachinesByKind(machines: readonly ClusterMachine[]): ClusterMachin
   const kinds = new Map<string, ClusterMachine>();
   for (const machine of machines) {
     const { gpus, vCpus, cuda, interconnect, unfit, gpuMemoryMiB, isSimulated, isByNameOnly } = machine;
-    const gpuKind = [machinePoolOf(machine), gpuMemoryMiB, isSimulated, isByNameOnly];
+    const gpuKind = [machinePoolOf(machine), gpuMemoryMiB, machine.capability, isSimulated, isByNameOnly];
     const key = [gpuKind, gpus, vCpus, cuda, interconnect, unfit?.needs].join();
     const other = kinds.get(key) ?? { ...machine, count: 0 };
     kinds.set(key, {

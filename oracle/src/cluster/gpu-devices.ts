@@ -10,6 +10,7 @@ export const gpuDeviceSchema = z.object({
   uuid: z.string().optional(),
   name: z.string().optional(),
   memoryMiB: z.number().optional(),
+  capability: z.number().min(1).max(100).optional(),
   isSlice: z.boolean().optional(),
   ...gpuLimitsSchema.shape,
 });

@@ -69,7 +69,9 @@ export type MeasuredGpus = OfferedGpus & { readonly labelled?: GpuKind };
 /** Returns a machine's kinds of GPUs as its test has measured them. Until then, and for MIG slices, its labels count. */
 export function measuredGpusOf(node: KubeNodeJson, verdicts: GpuVerdicts | undefined): MeasuredGpus[] {
   const { devices = [] } = verdicts?.get(gpuSetOf(node).id) ?? {};
-  return gpuKindsOf(node).map((kind) => {
+  const [capability, ...others] = new Set(devices.map((device) => device.capability));
+  return gpuKindsOf(node).map((claimed) => {
+    const kind = capability === undefined || others.length > 0 ? claimed : { ...claimed, capability };
     const measured = isMigSlice(kind) ? undefined : measuredKindOf(devices, kind);
     const { gpuModel, gpuMemoryMiB } = kind;
     return measured === undefined ? kind : { ...kind, ...measured, labelled: { gpuModel, gpuMemoryMiB } };

@@ -24,6 +24,7 @@ function aMachine(
     status: { allocatable },
   };
 }
+const COMPUTE = "nvidia.com/gpu.compute";
 const cuda = (minor: number) => ({
   "nvidia.com/cuda.runtime.major": "12",
   "nvidia.com/cuda.runtime.minor": `${minor}`,
@@ -145,7 +146,7 @@ describe("the machines on which a worker may run", () => {
   const nodes = [
     aMachine("sxm", { [PRODUCT]: "NVIDIA-H100-80GB-HBM3", fabric: "a", ...cuda(8) }, withRdma),
     aMachine("old", { [PRODUCT]: "NVIDIA-H100-80GB-HBM3", fabric: "b", ...cuda(2) }, withRdma),
-    aMachine("pcie", { [PRODUCT]: "NVIDIA-H100-PCIe" }),
+    aMachine("pcie", { [PRODUCT]: "NVIDIA-H100-PCIe", [`${COMPUTE}.major`]: "9", [`${COMPUTE}.minor`]: "0" }),
     aMachine(
       "sliced",
       { "nvidia.com/mig-1g.10gb.product": "NVIDIA-H100-80GB-HBM3-MIG-1g.10gb", [PRODUCT]: "NVIDIA-H100-NVL" },
@@ -188,6 +189,8 @@ describe("the machines on which a worker may run", () => {
     assert.equal(namesFor({ gpus: 1, gpuModel: "L4" }), "l4");
     assert.equal(namesFor({ gpus: 1 }), "sxm old pcie l4");
     assert.equal(namesFor({ gpus: 1, cuda: "12.4" }), "sxm");
+    assert.equal(namesFor({ gpus: 1, capability: "8.0" }), "pcie");
+    assert.equal(namesFor({ gpus: 1, capability: "5.0-8.9" }), "");
     assert.equal(namesFor({ gpus: 1, gpuModel: "B200" }), "");
   });
 

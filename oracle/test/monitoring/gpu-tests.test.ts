@@ -220,6 +220,22 @@ it("the offer gets the memory that the labels lack, and leases keep their pool",
   assert.deepEqual([answer({ gpuModel: "80GB+" }), pools()], ["B200", before]);
 });
 
+it("a task gets only the cards of its compute capability, which the test measures if no label gives it", async () => {
+  const labelled = aMachine("new", { gpus: 1, product: "B200" });
+  Object.assign(labelled.metadata?.labels ?? {}, {
+    "nvidia.com/gpu.compute.major": "10",
+    "nvidia.com/gpu.compute.minor": "0",
+  });
+  const cards = { old: [{ ...aCard("Tesla V100-SXM2-32GB", 32_768), capability: 7 }] };
+  const { after, answer } = aNode([aMachine("old", { gpus: 1, product: "V100" }), labelled], {}, cards);
+  assert.equal(answer({ capability: "5.0-9.0" }), "capability");
+  await after(0);
+  assert.deepEqual(
+    [undefined, "7.0", "7.5", "5.0-9.0", "7.5-9.0", "12.0"].map((capability) => answer({ capability })),
+    ["V100", "V100", "B200", "V100", "capability", "capability"],
+  );
+});
+
 it("a mislabelled machine is sold as what it has, and its owner is told", async () => {
   const { tests, after, offered, avoided } = aNode([aDesk("a"), aDesk("b")], {}, { a: [rtx], b: [display] });
   await after(0);

@@ -229,6 +229,7 @@ export {
   type TreeIndex,
   type TreeRoot,
 } from "./sealed/tree.ts";
+export { type CapabilityRange, formatCapability, hasCapability, parseCapability } from "./task/capability.ts";
 export { thinned } from "./task/curves/curves.ts";
 export { curveNamed, findCurves, isCurveFile, tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";

@@ -77,17 +77,17 @@ func TestGPUsThatAnotherProgramUsesAreFound(t *testing.T) {
 func TestGPUsAreMeasured(t *testing.T) {
 	const mixed = `GPU 0: NVIDIA GeForce RTX 4090 (UUID: GPU-a)\nGPU 1: NVIDIA T400 (UUID: GPU-b)\n`
 	for name, given := range map[string]struct{ list, memory, visible, devices string }{
-		"mixed cards":    {mixed, `GPU-a, 24564\nGPU-b, 2048`, "", "[{GPU-a NVIDIA GeForce RTX 4090 24564 false {0 0 false}} {GPU-b NVIDIA T400 2048 false {0 0 false}}]"},
-		"assigned by ID": {mixed, `GPU-b, 2048`, "GPU-b", "[{GPU-b NVIDIA T400 2048 false {0 0 false}}]"},
-		"listed twice":   {`GPU 0: T4 (UUID: GPU-a)\nGPU 1: T4 (UUID: GPU-a)\n`, `GPU-a, 15360`, "0,1", "[{GPU-a T4 15360 false {0 0 false}}]"},
-		"unified memory": {`GPU 0: NVIDIA GB10 (UUID: GPU-a)\n`, `GPU-a, [N/A]`, "", "[{GPU-a NVIDIA GB10 0 false {0 0 false}}]"},
-		"a slice":        {`GPU 0: A100 (UUID: GPU-a)\n  MIG 1g.5gb      Device  0: (UUID: MIG-a)\n`, `GPU-a, 40960`, "", "[{MIG-a A100 0 true {0 0 false}}]"},
+		"mixed cards":    {mixed, `GPU-a, 24564\nGPU-b, 2048`, "", "[{GPU-a NVIDIA GeForce RTX 4090 24564 false 8.9 {0 0 false}} {GPU-b NVIDIA T400 2048 false 7.5 {0 0 false}}]"},
+		"assigned by ID": {mixed, `GPU-b, 2048`, "GPU-b", "[{GPU-b NVIDIA T400 2048 false 7.5 {0 0 false}}]"},
+		"listed twice":   {`GPU 0: T4 (UUID: GPU-a)\nGPU 1: T4 (UUID: GPU-a)\n`, `GPU-a, 15360`, "0,1", "[{GPU-a T4 15360 false 8.9 {0 0 false}}]"},
+		"unified memory": {`GPU 0: NVIDIA GB10 (UUID: GPU-a)\n`, `GPU-a, [N/A]`, "", "[{GPU-a NVIDIA GB10 0 false 8.9 {0 0 false}}]"},
+		"a slice":        {`GPU 0: A100 (UUID: GPU-a)\n  MIG 1g.5gb      Device  0: (UUID: MIG-a)\n`, `GPU-a, 40960`, "", "[{MIG-a A100 0 true 8.9 {0 0 false}}]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			t.Setenv("PATH", root)
 			t.Setenv("CUDA_VISIBLE_DEVICES", given.visible)
-			script := fmt.Sprintf("#!/bin/sh\ncase $1 in -L) printf '%s';; *uuid*) printf '%s';; esac", given.list, given.memory)
+			script := fmt.Sprintf("#!/bin/sh\ncase $1 in -L) printf '%s';; *compute_cap*) printf 'GPU-a, 8.9\\nGPU-b, 7.5';; *uuid*) printf '%s';; esac", given.list, given.memory)
 			if err := os.WriteFile(filepath.Join(root, "nvidia-smi"), []byte(script), 0o755); err != nil {
 				t.Fatal(err)
 			}

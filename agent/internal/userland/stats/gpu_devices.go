@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -15,6 +16,8 @@ type Device struct {
 	Name      string `json:"name,omitempty"`
 	MemoryMiB int64  `json:"memoryMiB,omitempty"`
 	IsSlice   bool   `json:"isSlice,omitempty"`
+	// Capability is the compute capability, such as 8.9.
+	Capability float64 `json:"capability,omitempty"`
 	Limits
 }
 
@@ -44,6 +47,7 @@ func listDevices(ctx context.Context) ([]Device, error) {
 	for _, row := range readLimits() {
 		limits[row.uuid] = row.Limits
 	}
+	capabilities := readCapabilities(ctx)
 	assigned := assignedUUIDs()
 	var gpus, migSlices []Device
 	var gpu Device
@@ -51,18 +55,34 @@ func listDevices(ctx context.Context) ([]Device, error) {
 	for line := range strings.Lines(list) {
 		if found := gpuLinePattern.FindStringSubmatch(line); found != nil {
 			gpu = Device{UUID: found[2], Name: found[1], MemoryMiB: memoryMiB[found[2]], Limits: limits[found[2]]}
+			gpu.Capability = capabilities[gpu.UUID]
 			isAssigned = assigned == nil || slices.Contains(assigned, gpu.UUID)
 			if isAssigned && !slices.Contains(gpus, gpu) {
 				gpus = append(gpus, gpu)
 			}
 		} else if found := migLinePattern.FindStringSubmatch(line); found != nil && isAssigned {
-			migSlices = append(migSlices, Device{UUID: found[1], Name: gpu.Name, IsSlice: true, Limits: gpu.Limits})
+			slice := Device{UUID: found[1], Name: gpu.Name, IsSlice: true, Capability: gpu.Capability, Limits: gpu.Limits}
+			migSlices = append(migSlices, slice)
 		}
 	}
 	if len(migSlices) > 0 {
 		return migSlices, nil
 	}
 	return gpus, nil
+}
+
+// readCapabilities returns the GPUs' compute capabilities by UUID. It asks for nothing else, because drivers
+// before 510 refuse a whole query that names this field.
+func readCapabilities(ctx context.Context) map[string]float64 {
+	capabilities := map[string]float64{}
+	rows, _ := runNvidiaSMI(ctx, queryOf("uuid,compute_cap")...)
+	for row := range strings.Lines(rows) {
+		uuid, text, _ := strings.Cut(row, ",")
+		if capability, err := strconv.ParseFloat(strings.TrimSpace(text), 64); err == nil && capability >= 1 && capability < 100 {
+			capabilities[uuid] = capability
+		}
+	}
+	return capabilities
 }
 
 // assignedUUIDs returns the GPU UUIDs in CUDA_VISIBLE_DEVICES, or nil if there are none. This variable

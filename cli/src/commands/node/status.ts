@@ -251,10 +251,11 @@ function nodeStatusFields(
 }
 
 function describeMachine(machine: NodeOffer["machines"][number], token: TokenInfo): string {
-  const { count, storageMiB, cuda, interconnect, gpuHour } = machine;
+  const { count, storageMiB, capability, cuda, interconnect, gpuHour } = machine;
   const words = [
     `${count > 1 ? `${count} with ` : ""}${formatResources(machine)}`,
     `${formatMiB(storageMiB)} storage`,
+    capability && `compute capability ${capability.toFixed(1)}`,
     cuda && `CUDA ${cuda}`,
     interconnect === "rdma" && "RDMA",
     gpuHour !== undefined && `${formatAmount(gpuHour, token)} a GPU hour`,

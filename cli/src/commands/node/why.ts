@@ -20,6 +20,7 @@ const OUTCOME_DESCRIPTIONS: Readonly<Record<string, string>> = {
   disk: "needed a larger disk for the node's state folder",
   "disk-reserved": "came while the node's disk was reserved",
   workers: "needed more machines",
+  capability: "needed GPUs of another compute capability",
   cuda: "needed a newer CUDA",
   "image-unfit": "had a PyTorch image that cannot use these GPUs",
   interconnect: "needed RDMA",

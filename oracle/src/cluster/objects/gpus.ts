@@ -48,7 +48,8 @@ export function gpuKindsOf({ metadata, status }: KubeNodeJson): OfferedGpus[] {
   return Object.entries(status?.allocatable ?? {}).flatMap(([resource, amount]) => {
     const count = parseQuantity(amount);
     if (!(resource === GPU_RESOURCE || resource.startsWith(MIG_RESOURCE_PREFIX)) || !(count > 0)) return [];
-    return [{ resource, count, ...(gpuFromNvidiaLabels(resource, labels) ?? gpuFromCloudLabels(labels)) }];
+    const identity = gpuFromNvidiaLabels(resource, labels) ?? gpuFromCloudLabels(labels);
+    return [{ resource, count, ...identity, ...labelledCapability(labels) }];
   });
 }
 
@@ -75,6 +76,11 @@ export function driverCudaVersionOf({
       return { version, labels: { [`${prefix}.major`]: major, [`${prefix}.minor`]: minor } };
   }
   return undefined;
+}
+
+function labelledCapability(labels: Labels): Pick<GpuKind, "capability"> {
+  const text = ["major", "minor"].map((part) => labels[`${GPU_RESOURCE}.compute.${part}`]).join(".");
+  return /^[1-9]\d?\.\d$/.test(text) ? { capability: Number(text) } : {};
 }
 
 type GpuIdentity = Omit<OfferedGpus, "resource" | "count">;

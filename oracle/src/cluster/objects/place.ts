@@ -1,4 +1,4 @@
-import { type GpuKind, isGpuWanted, runsCuda } from "@dekuper/protocol";
+import { type GpuKind, hasCapability, isGpuWanted, runsCuda } from "@dekuper/protocol";
 import type { V1NodeSelectorRequirement, V1NodeSelectorTerm } from "@kubernetes/client-node";
 import type { KubeNodeJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest } from "../driver.ts";
@@ -43,7 +43,7 @@ export function podPlacementOf(
   nodes: readonly KubeNodeJson[],
   sale: MachineSelection = {},
 ): PodPlacement {
-  const { gpus, gpuModel, cuda, interconnect } = envelope.resources;
+  const { gpus, gpuModel, cuda, capability, interconnect } = envelope.resources;
   if (gpus === 0 && pools === undefined) return { resource: GPU_RESOURCE };
   const forSale = machinesForSale(nodes, sale);
   const found = forSale.flatMap((node) => {
@@ -55,13 +55,17 @@ export function podPlacementOf(
     const isBarred = verdict?.state !== "passed" || usesIncompatibleImage(verdict.unfit, envelope);
     const barred =
       gpus > 0 && sale.gpuVerdicts !== undefined && isBarred ? machineHostnameOf(node) : undefined;
+    // An ordered lease must get its pods even before the test has measured the GPUs again, as after a daemon restart.
+    const isCapable = (kind: GpuKind): boolean =>
+      hasCapability({ ...kind, isSimulated: gpuSetOf(node).isSimulated }, capability) ||
+      (kind.capability === undefined && sale.gpuVerdicts !== undefined && verdict?.state !== "passed");
     const more = {
       ...(cuda !== undefined && driver?.labels),
       ...((interconnect ?? host) !== undefined && { [HOSTNAME_LABEL]: machineHostnameOf(node) }),
     };
     return (kinds.length > 0 ? kinds : [NO_GPUS])
       .filter((kind) => pools?.includes(machinePoolOf({ ...kind, fabric })) ?? true)
-      .filter((kind) => gpus === 0 || (kind.count > 0 && isGpuWanted(gpuModel, kind)))
+      .filter((kind) => gpus === 0 || (kind.count > 0 && isGpuWanted(gpuModel, kind) && isCapable(kind)))
       .filter(({ count }) => interconnect === undefined || (fabric !== undefined && count === gpus))
       .map((kind) => ({ ...kind, node, barred, labels: { ...kind.labels, ...more } }));
   });

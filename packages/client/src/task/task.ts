@@ -10,6 +10,7 @@ import {
   DekuperError,
   encodeSpec,
   type FolderTree,
+  formatCapability,
   hideName,
   type InputLinks,
   invalidFieldError,
@@ -23,6 +24,7 @@ import {
   PREPAID_SECONDS,
   parseAmount,
   parseBytes,
+  parseCapability,
   parseGpu,
   parseImage,
   parseMiB,
@@ -411,17 +413,15 @@ function parseOrDefault<Value, Read, Fallback>(
   return value === undefined ? fallback : read(value);
 }
 
-/** Returns a task's CUDA and interconnect requirements. */
-function hardwareRequirementsOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
-  if (gpus === 0 && (cuda ?? interconnect) !== undefined)
-    throw invalidFieldError(
-      "resources.gpu",
-      "none",
-      `GPUs, because the task has \`${cuda ? "cuda" : "interconnect"}\``,
-    );
+/** Returns what a task requires of its GPUs, their driver and their interconnect. */
+function hardwareRequirementsOf({ cuda, capability, interconnect }: TaskFile["resources"], gpus: number) {
+  const [field] = Object.entries({ cuda, capability, interconnect }).find(([, value]) => value) ?? [];
+  if (gpus === 0 && field !== undefined)
+    throw invalidFieldError("resources.gpu", "none", `GPUs, because the task has \`${field}\``);
   const [major, minor = 0] = cuda?.replace("+", "").split(".").map(Number) ?? [];
   return {
     ...(cuda !== undefined && { cuda: `${major}.${minor}` }),
+    ...(capability !== undefined && { capability: formatCapability(parseCapability(capability)) }),
     ...(interconnect !== undefined && { interconnect }),
   };
 }

@@ -235,6 +235,22 @@ describe("a task that asks for CUDA or RDMA", () => {
       equal((await withResources(`  gpu: 1\n  cuda: ${written}\n`)).spec.resources.cuda, read);
   });
 
+  it("may come with a compute capability, or a range of them", async () => {
+    for (const [written, read] of [
+      ["7.5", "7.5"],
+      ["8.0", "8.0"],
+      ["12+", "12.0"],
+      ["5 - 9.0", "5.0-9.0"],
+    ])
+      equal((await withResources(`  gpu: 1\n  capability: ${written}\n`)).spec.resources.capability, read);
+    for (const written of ["75", "sm_80", "9.0-7.0", "8.10"])
+      await rejects(
+        async () => withResources(`  gpu: 1\n  capability: "${written}"\n`),
+        /capability such as 7.5/,
+      );
+    await rejects(withResources("  capability: 8\n"), /because the task has `capability`/);
+  });
+
   it("is refused without GPUs, or with a version that is none", async () => {
     await rejects(withResources("  cuda: 12.4\n"), /resources.gpu.*because the task has `cuda`/);
     await rejects(async () => withResources("  gpu: 1\n  cuda: cu124\n"), /a version such as 12.4/);

@@ -21,11 +21,14 @@ export function gpuLabels({
   isByName,
 }: Gpus): Record<string, string> {
   const [major = "", minor = ""] = cuda.split(".");
+  const [computeMajor, computeMinor] = real?.capability ? real.capability.toFixed(1).split(".") : [];
   return {
     "nvidia.com/gpu.present": "true",
     "nvidia.com/gpu.count": String(count),
     ...(memoryMiB > 0 && { "nvidia.com/gpu.memory": String(memoryMiB) }),
     "nvidia.com/gpu.product": product,
+    ...(computeMajor && { "nvidia.com/gpu.compute.major": computeMajor }),
+    ...(computeMinor && { "nvidia.com/gpu.compute.minor": computeMinor }),
     "nvidia.com/cuda.runtime-version.major": major,
     "nvidia.com/cuda.runtime-version.minor": minor,
     ...(real === undefined && { "dekuper.io/simulated-gpus": "true" }),

@@ -119,7 +119,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     requested: request.requested,
     folder,
   });
-  const { cuda } = installation;
+  const { cuda, capability } = installation;
   const downloads = possibleNetworkIn([command, ...sources.map(({ text }) => text)], installation.network);
   const network = downloads.includes("*") ? downloads : [...installation.network, ...downloads];
   const installed = await Promise.all(
@@ -137,7 +137,8 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     command: folder === "" ? command : prefixWithCd(folder, command),
     inputs: inferInputs(request, uploaded, sources, installation.paths?.filter(isOutside) ?? []),
     network: network.length > 0 ? network : undefined,
-    resources: requested.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(requested, []),
+    resources:
+      requested.count > 0 ? { gpu, cuda, capability, duration: "1h" } : suggestResources(requested, []),
   };
   const warnings = [
     ...paths.warnings,

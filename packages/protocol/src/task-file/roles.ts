@@ -49,7 +49,7 @@ export function fileOfRole({ roles = {}, budget: _, ...file }: TaskFile, name: s
   const { replicas: __, resources, env, output, ...own } = roles[name] ?? {};
   const isLead = name === Object.keys(roles)[0];
   const { notify, image, output: usualOutput, env: usualEnv, ...inherited } = file;
-  const { cuda, interconnect, ...withoutGpus } = file.resources;
+  const { cuda, capability, interconnect, ...withoutGpus } = file.resources;
   const { to, folder, publicLog, ...uncopied } = usualOutput ?? {};
   const hasNoGpus = resources?.gpu !== undefined && parseGpu(resources.gpu).count === 0;
   const variables = usualEnv && env ? mergeVariables(usualEnv, env) : (env ?? usualEnv);

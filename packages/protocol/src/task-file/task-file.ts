@@ -13,6 +13,7 @@ import {
   parseWorkers,
 } from "../base/units.ts";
 import { findingRuleOf } from "../findings/kinds.ts";
+import { parseCapability } from "../task/capability.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
 import { exclusionsSchema } from "../task/exclusions.ts";
 import { parseGpu } from "../task/gpu.ts";
@@ -189,6 +190,13 @@ const fieldsSchema = z.strictObject({
           .describe(
             "The machine's driver must run at least this CUDA. Default: any, but providers whose driver is too old for the image come last.",
           ),
+        capability: refineWithParser(
+          z.union([z.number(), z.string()], "expected a compute capability such as 7.5"),
+          parseCapability,
+          ...[7.5, "5.0-9.0"],
+        )
+          .optional()
+          .describe("The GPUs' least compute capability, or a range of them. Default: any."),
         interconnect: z
           .enum(["rdma"])
           .optional()

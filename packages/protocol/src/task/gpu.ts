@@ -83,6 +83,8 @@ export interface GpuKind {
   readonly gpuModel: string;
   /** The memory of each GPU, if the provider reports it. */
   readonly gpuMemoryMiB?: number | undefined;
+  /** The compute capability, such as 8.9, if the provider reports it. */
+  readonly capability?: number | undefined;
   /** True if the GPU is only scheduled and billed, and no device exists. */
   readonly isSimulated?: boolean | undefined;
   /** True if only a request that names the model gets this GPU. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { count, passthroughObject } from "../base/codecs.ts";
+import { describeCapability, hasCapability } from "./capability.ts";
 import { advertisedGpuGb, type GpuKind, isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */
@@ -28,6 +29,11 @@ export const resourcesSchema = passthroughObject({
   isolation: z.enum(isolationClasses),
   /** The minimum CUDA version that the machine's driver must support. */
   cuda: cudaVersionSchema.optional(),
+  /** The GPUs' least compute capability, such as `7.5`, or a range such as `5.0-9.0`. */
+  capability: z
+    .string()
+    .regex(/^\d{1,2}\.\d(-\d{1,2}\.\d)?$/)
+    .optional(),
   /** With `rdma`, each worker takes a whole machine, and all workers at one provider share an InfiniBand or RoCE fabric. */
   interconnect: z.string().max(40).optional(),
 }).refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
@@ -43,6 +49,8 @@ export const machineSchema = z.object({
   gpuModel: z.string().max(63),
   /** Memory of each GPU. */
   gpuMemoryMiB: count(2 ** 30).optional(),
+  /** The GPUs' compute capability, such as 8.9. */
+  capability: z.number().min(1).max(100).optional(),
   /** True if the GPUs are only scheduled and billed, and no devices exist. */
   isSimulated: z.boolean().optional(),
   /** True if only a request that names the model gets these GPUs. See `isGpuWanted`. */
@@ -64,6 +72,7 @@ export interface Misfit {
   readonly reason:
     | "isolation"
     | "gpu-model"
+    | "capability"
     | "cuda"
     | "interconnect"
     | "whole-machine"
@@ -125,6 +134,10 @@ function unmetRequirements(need: Resources, machine: Machine): Misfit[] {
   const misfits: Misfit[] = [];
   if (need.gpus > 0 && !isGpuWanted(need.gpuModel, machine))
     misfits.push({ reason: "gpu-model", needs: need.gpuModel || "whole", has: describeGpu(machine) });
+  if (need.capability !== undefined && !hasCapability(machine, need.capability)) {
+    const has = machine.capability?.toFixed(1) ?? "none";
+    misfits.push({ reason: "capability", needs: describeCapability(need.capability), has });
+  }
   if (need.cuda !== undefined && !runsCuda(machine.cuda, need.cuda))
     misfits.push({ reason: "cuda", needs: need.cuda, has: machine.cuda ?? "no version" });
   if (need.interconnect !== undefined && need.interconnect !== machine.interconnect)

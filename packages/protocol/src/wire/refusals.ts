@@ -19,6 +19,7 @@ const refusalMessages = (needs: string, has: string, symbol: string) =>
     isolation: `needs ${needs} isolation, the node has ${has}`,
     "gpu-model": `needs ${needs} GPUs, the node has ${has}`,
     gpus: `needs ${gpuCount(needs)}, its largest machine has ${has}`,
+    capability: `needs GPUs of compute capability ${needs}, the node names ${has}`,
     cuda: `needs CUDA ${needs}, the node names ${has}`,
     interconnect: `needs the interconnect ${needs}, the node has ${has}`,
     "whole-machine": `needs ${gpuCount(needs)} with RDMA, which the node sells only with all ${has} of a machine`,

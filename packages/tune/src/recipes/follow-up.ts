@@ -25,10 +25,11 @@ const stemOf = ({ name }: TunedRun): string => slugify(slugify(name).slice(0, MA
 
 /** One process does the work, so it gets what each process of the training had. */
 function resourcesOf({ spec }: TunedRun, hours: number, storageOf: (trained: number) => number) {
-  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = spec.resources;
+  const { gpus, gpuModel, capability, vCpus, memoryMiB, storageMiB } = spec.resources;
   const share = (amount: number): number => Math.ceil(amount / Math.max(1, gpus));
   return {
     gpu: gpus === 0 ? 0 : gpuModel ? `1x ${gpuModel}` : 1,
+    ...(capability !== undefined && { capability }),
     cpu: share(vCpus),
     memory: formatMiB(share(memoryMiB)),
     storage: formatMiB(storageOf(share(storageMiB))),

@@ -7,6 +7,8 @@ import type { ParameterValues, Recipe, SizedModel } from "./recipes.ts";
 const SPEED = { gpu: 10e12, cpu: 10e9 } as const;
 const CHARACTERS_PER_TOKEN = 3;
 const PATCHES_PER_IMAGE = 256;
+/** What bitsandbytes needs. All else runs on the image's torch, which a node checks against its cards. */
+const FOUR_BIT_CAPABILITY = "6.0";
 const SETUP_HOURS = 0.5;
 /** Providers accept no longer runs unless they say so. */
 const MAX_HOURS = 48;
@@ -117,6 +119,7 @@ export function sizeRecipe(
       ...(count > 0
         ? { gpu: model ? (request.gpu as string) : `${count}x ${gigabytes}GB+` }
         : { gpu: 0, cpu: 2 }),
+      ...(count > 0 && request.parameters.bits === 4 && { capability: FOUR_BIT_CAPABILITY }),
       // A real GPU comes with its share of the machine's memory and disk.
       ...(!isReal && {
         memory: `${processes * (1 + gibibytes(trainedBytes + 2 ** 29))}Gi`,

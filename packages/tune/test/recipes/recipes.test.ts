@@ -95,6 +95,7 @@ describe("sizing", () => {
   it("loads a named model in 4 bits if it does not fit, unless the user has said 16", async () => {
     const plan = await planFor(24, { model: "org/8B" });
     assert.deepEqual([plan.parameters.bits, plan.resources.gpu, plan.warnings], [4, "1x 18GB+", []]);
+    assert.equal(plan.resources.capability, "6.0");
     const { files } = await recipeTaskOf({ ...plan, name: "a", data: { kind: "chat", digest: "1" } });
     assert.match(files["requirements.txt"] ?? "", /^transformers==.*^bitsandbytes==/ms);
     const fixed = await planFor(24, { model: "org/8B", typed: { bits: "16" } });

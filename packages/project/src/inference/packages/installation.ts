@@ -8,6 +8,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { ProjectFiles } from "../../base/project-files.ts";
 import { ACTIVATE, INSTALLER } from "../../command/installer.ts";
 import { allowlistForPackages, isGit, loginWarnings, packageUrlsIn, sshHostsOf } from "./addresses.ts";
+import { requiredCapability } from "./capability.ts";
 import { chooseRecipe } from "./choice.ts";
 import { cpuOnlyFindings } from "./cpu-only.ts";
 import { planLocalPackages } from "./local-packages.ts";
@@ -54,6 +55,8 @@ export interface Installation {
   readonly paths?: readonly string[] | undefined;
   /** The CUDA version that the installed torch needs. */
   readonly cuda?: string | undefined;
+  /** The compute capabilities that the installed packages run on. */
+  readonly capability?: string | undefined;
   readonly warnings: readonly TaskWarning[];
 }
 
@@ -122,11 +125,12 @@ export async function planInstallation(
     network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set([...recipe.paths, ...local.paths])].filter((path) => path !== ""),
     cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
+    capability: gpus > 0 ? requiredCapability(recipe) : undefined,
     warnings: [
       ...warnings,
       ...recipe.warnings,
       ...local.warnings,
-      ...(torch ? torchWarnings(torch.pin, { cuda, gpus, isCertain: torch.isCertain }) : []),
+      ...(torch ? torchWarnings(torch.pin, torch.isCertain) : []),
       ...(gpus > 0 ? cpuOnlyFindings(recipe, wishes.imports) : []),
       ...loginWarnings(addresses),
     ],

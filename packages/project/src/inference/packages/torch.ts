@@ -1,11 +1,5 @@
 import type { TaskWarning } from "@dekuper/protocol";
-import {
-  allowsOnlyOlderThan,
-  allowsVersion,
-  compareVersions,
-  type Requirement,
-  versionBounds,
-} from "./versions.ts";
+import { allowsOnlyOlderThan, allowsVersion, type Requirement, versionBounds } from "./versions.ts";
 
 /** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
 const TEMPLATE_TORCH_VERSIONS = ["2.7.1", "2.13.99"];
@@ -22,7 +16,6 @@ const DEFAULT_CUDA = [
   ["1.13", "0.14", "11.7"],
   ["0", "0", "10.2"],
 ] as const;
-const MIN_CUDA_FOR_HOPPER = "11.8";
 
 /** Packages whose releases each work with only one torch release. */
 const TORCH_COUPLED_PACKAGES = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
@@ -68,17 +61,11 @@ export function parseCudaBuild(text: string): string | undefined {
 }
 
 /** Warns that the project may replace the image's torch. `isCertain` means that it does so whatever version the image has. */
-export function torchWarnings(
-  { name, versions, file }: Requirement,
-  { cuda, gpus, isCertain }: { cuda: string | undefined; gpus: number; isCertain: boolean },
-): TaskWarning[] {
+export function torchWarnings({ name, versions, file }: Requirement, isCertain: boolean): TaskWarning[] {
   const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
   const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
-  const isOld =
-    gpus > 0 && cuda !== undefined && cuda !== "cpu" && compareVersions(cuda, MIN_CUDA_FOR_HOPPER) < 0;
-  const message = [
-    isCertain ? `${asked}, so ${download}` : `${asked}. If the image's torch does not fit, ${download}`,
-    ...(isOld ? [`With CUDA ${cuda}, it does not run on H100 or newer GPUs.`] : []),
-  ].join(" ");
+  const message = isCertain
+    ? `${asked}, so ${download}`
+    : `${asked}. If the image's torch does not fit, ${download}`;
   return [{ kind: "packages", message }];
 }

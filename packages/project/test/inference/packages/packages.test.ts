@@ -244,7 +244,26 @@ describe("a project's torch", () => {
       );
     }
     assert.equal((await required("torch==2.4.0", { gpus: 0 })).cuda, undefined);
-    assert.match((await required("torch==2.0.1")).said, /CUDA 11.7, it does not run on H100/);
+  });
+
+  it("gets only the cards that its packages are compiled for", async () => {
+    for (const [text, capability] of [
+      ["torch\nnumpy", undefined],
+      ["torch==1.12.1", "3.7-7.5"],
+      ["torch==2.0.1", "3.7-8.9"],
+      ["torch==2.4.0", "5.0-9.0"],
+      ["torch==2.7.1+cu128", "7.5"],
+      ["torch==2.9.0", "7.0"],
+      ["torch>=2.9", "7.0"],
+      ["torch==2.12.0", "7.5"],
+      ["torch==2.4.0\nflash_attn", "8.0-9.0"],
+      ["torch==1.12.1\nflash-attn", "3.7-7.5"],
+      ["vllm", "7.5"],
+      ["vllm==0.6.3", "7.0"],
+      ["bitsandbytes", "6.0"],
+    ] as const)
+      assert.equal((await required(text)).capability, capability, text);
+    assert.equal((await required("vllm", { gpus: 0 })).capability, undefined);
   });
 
   it("gets a warning if it cannot use the GPUs", async () => {

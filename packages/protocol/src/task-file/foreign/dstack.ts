@@ -30,7 +30,7 @@ const TASK_FIELD_SUPPORT = {
     schedule: "starts a task at once",
   },
 };
-const GPU_FIELD_SUPPORT = { read: "vendor name count memory total_memory", ignored: "compute_capability" };
+const GPU_FIELD_SUPPORT = { read: "vendor name count memory total_memory compute_capability", ignored: "" };
 const UNSUPPORTED_TYPE_LABELS: Readonly<Record<string, string>> = {
   service: "service",
   "dev-environment": "dev environment",
@@ -89,6 +89,7 @@ export function fromDstack(task: YamlFields, to: Translation, exports = ""): Yam
     storage,
     shm: given.shm_size,
   });
+  const capability = isYamlFields(given.gpu) && kinds[0]?.count ? given.gpu.compute_capability : undefined;
   const lines = toArray(task.commands).map((line) =>
     String(line)
       .trimEnd()
@@ -118,7 +119,11 @@ export function fromDstack(task: YamlFields, to: Translation, exports = ""): Yam
     workers: task.nodes,
     interruptible: acceptsSpot(task.spot_policy, to),
     rate,
-    resources: { ...resources, duration },
+    resources: {
+      ...resources,
+      ...(capability != null && { capability: toArray(capability).join(".") }),
+      duration,
+    },
     ...to.finish({ variables, run: run.join("\n"), image }),
   };
 }

@@ -127,6 +127,14 @@ describe("a file of dstack", () => {
       assert.deepEqual(dstack(more).translated?.notes, []);
   });
 
+  it("keeps its compute capability", () => {
+    for (const written of ["7.5", '"7.5"', "[7, 5]"])
+      assert.equal(
+        dstack(`resources: { gpu: { compute_capability: ${written} } }`).resources.capability,
+        "7.5",
+      );
+  });
+
   it("brings its own time limit, and may have our budget", () => {
     const { resources, budget } = parseTaskFile("type: task\ncommands: [ls]\nmax_duration: 90\nbudget: 5");
     assert.deepEqual([resources.duration, budget], ["90s", "5"]);
