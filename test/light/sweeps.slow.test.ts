@@ -132,3 +132,22 @@ describe("a sweep", { concurrency: 2 }, () => {
     );
   });
 });
+
+describe("a list of commands", () => {
+  it("runs each line as a job, in the folder where it was typed, and no more at once than allowed", async () => {
+    const { user } = await network.consumer();
+    const lines = ["# evaluations", "cat ../data/a,b >out", "", "sh score.sh \\", "  2; pwd >>out"];
+    user.write({
+      ".gitignore": "data/\n",
+      "data/a,b": "ignored by git\n",
+      "sub/score.sh": "echo score $1 >out",
+      "sub/evals.txt": lines.join("\r\n"),
+    });
+    await user.shell("git init -q").output();
+    const flags =
+      "--commands evals.txt --max-parallel 1 --image busybox --cpu 1 --memory 256Mi --storage 1Gi --yes";
+    await user.shell(`cd sub && dekuper run ${flags}`).output();
+    assert.equal(user.read("sub/evals-sweep/evals-1/output/sub/out"), "ignored by git\n");
+    assert.match(user.read("sub/evals-sweep/evals-2/output/sub/out"), /^score 2\n.*\/sub\n$/);
+  });
+});

@@ -10,6 +10,7 @@ import { tuneCommand } from "../commands/runs/tune/command.ts";
 import { tunedModelCommands } from "../commands/runs/tuned/commands.ts";
 import { type CommandDefinition, REPEATABLE_OPTION } from "../context/handler.ts";
 import { resumeOptions } from "../task/resume-flag.ts";
+import { commandsOption, sweepOptions } from "../task/sweep-options.ts";
 import { machineOptions, resultFolderOption, taskOptions, trustOption } from "../task/task-options.ts";
 
 export { nodeCommands } from "../commands/node/node-commands.ts";
@@ -19,19 +20,9 @@ const TASK_FORMS = [
   "[options] -- COMMAND...",
   "[options] SCRIPT [-- ARGUMENT...]",
   "[options] TASK_FILE",
+  "[options] --commands FILE [TASK_FILE]",
 ] as const;
 const quietOption = ["-q, --quiet", "print only the command's output"] as const;
-
-const sweepOptions = [
-  "Sweeps:",
-  [
-    "--sweep <name=values>",
-    "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
-    REPEATABLE_OPTION,
-  ],
-  ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
-  ["--rerun", "run the trials that have succeeded again, instead of keeping them"],
-] as const;
 
 const waitOption = [
   "--wait",
@@ -54,7 +45,7 @@ const runOptions = [
 
 export const launchCommands: readonly CommandDefinition[] = [
   {
-    usage: "run <file> [arguments...]",
+    usage: "run [file] [arguments...]",
     forms: TASK_FORMS,
     about: "launch a task file, a script, or any command after --, follow the log, and download the result",
     summary: "launch a command, a script or a task file",
@@ -63,14 +54,14 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper run train.py --gpu 1 --name baseline -- --lr 0.1",
       "dekuper run task.yaml --resume --detach",
     ],
-    options: runOptions,
+    options: [...runOptions, commandsOption],
     more: "Dekuper uploads your repository, installs its packages, and runs a command in the folder where you are. For a script such as train.py, it also chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("../commands/runs/run.ts")).run,
   },
   tuneCommand(runOptions),
   ...tunedModelCommands(runOptions),
   {
-    usage: "plan <file> [arguments...]",
+    usage: "plan [file] [arguments...]",
     forms: TASK_FORMS,
     about: "show which providers can run a task, a script or a command, and what it costs",
     summary: "show what a run would cost, and where it would run",
@@ -79,7 +70,7 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper plan train.py --gpu 24GB+ --duration 8h",
       "dekuper plan task.yaml --verbose",
     ],
-    options: [...taskOptions, waitOption, ...resumeOptions, ...sweepOptions],
+    options: [...taskOptions, waitOption, ...resumeOptions, ...sweepOptions, commandsOption],
     load: async () => (await import("../commands/runs/plan.ts")).plan,
   },
   approveCommand,

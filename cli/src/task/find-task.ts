@@ -101,22 +101,23 @@ const sweepVariableNames = ({ sweep = [] }: ScriptOptions): string[] =>
 /** Infers a task for an arbitrary command. No task file is written at the returned `path`. */
 export async function taskForCommand(
   command: readonly string[],
-  options: ScriptOptions & Pick<TaskRequest, "name">,
+  options: ScriptOptions & Pick<TaskRequest, "name" | "isList">,
   here: string,
 ): Promise<ResolvedTask> {
   const { root, ...place } = projectAt(here);
-  const { gpu, workers, name } = options;
-  const { file } = await inferTask({
+  const { gpu, workers, name, isList } = options;
+  const { file, commands } = await inferTask({
     ...place,
     command,
     gpu,
     workers,
     name,
+    isList,
     variables: sweepVariableNames(options),
     requested: requestedPackagesOf(options),
   });
   const path = join(root, "dekuper.task.yaml");
-  return { path, file, inference: { root }, typed: inferredAccessOf(file, path, root) };
+  return { path, file, commands, inference: { root }, typed: inferredAccessOf(file, path, root) };
 }
 
 /** Infers a task for a batch script. As with sbatch, it starts in the user's folder, if that is in the script's project. */

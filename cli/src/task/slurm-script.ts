@@ -5,6 +5,7 @@ import { ARRAY_INDEX_VARIABLE, type JobArray, sweepOfArray } from "@dekuper/proj
 import type { TaskWarning } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { ResumeFlags } from "./resume-flag.ts";
+import { checkSweepFlags, type SweepFlags } from "./sweep-flags.ts";
 import type { TaskFlags } from "./task-flags.ts";
 
 /** Returns the batch script with its arguments, or undefined if Slurm is not asked for. */
@@ -32,19 +33,20 @@ export function withSlurmFlag(
   return isMeant ? line.replace(/^dekuper run/, "$& --slurm") : line;
 }
 
-interface ArrayFlags extends TaskFlags, ResumeFlags {
-  readonly sweep?: readonly string[] | undefined;
+interface ArrayFlags extends TaskFlags, ResumeFlags, SweepFlags {
   readonly save?: string | undefined;
   /** Set by Python's `run`, which cannot return several runs. */
   readonly isSingleRun?: boolean | undefined;
 }
 
-/** Returns the `--sweep` flags, with the array's indexes unless `--sweep` or `--env` chooses them. */
+/** Returns the `--sweep` flags, with the array's indexes unless `--sweep` or `--env` chooses them. A list has none, and a single run gets undefined. */
 export function sweepWithArray(
   array: JobArray | undefined,
   flags: ArrayFlags,
 ): readonly string[] | undefined {
   const { sweep = [], env = [] } = flags;
+  checkSweepFlags(flags, array !== undefined);
+  if (flags.commands !== undefined) return [];
   if (array === undefined || [...sweep, ...env].some((flag) => flag.split("=")[0] === ARRAY_INDEX_VARIABLE))
     return flags.sweep;
   if (flags.isSingleRun)

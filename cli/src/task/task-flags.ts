@@ -56,6 +56,8 @@ export interface ResolvedTask {
   readonly inference?: { readonly root: string };
   /** The job array of a Slurm script. */
   readonly array?: JobArray | undefined;
+  /** The lines of `--commands`. */
+  readonly commands?: readonly string[] | undefined;
   /** The nodes that the flags name, if they have been looked up already. */
   readonly nodes?: ResolvedNodes;
   /** The command line for the run's record. */

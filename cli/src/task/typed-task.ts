@@ -4,10 +4,11 @@ import { existsSync } from "node:fs";
 import { secretsIn } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
 import { approveSavedAccess } from "@dekuper/client/node/internal/access";
-import { shellQuote } from "@dekuper/protocol";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { callerOf } from "../output/caller-messages.ts";
 import { generatedAccessOf, typedAccessOf } from "./access.ts";
+import { findListedTask } from "./command-list.ts";
 import { findTask, type ScriptOptions } from "./find-task.ts";
 import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
@@ -21,6 +22,7 @@ import {
   secretsOfSweep,
   withSecretsFromShell,
 } from "./secret-references.ts";
+import type { SweepFlags } from "./sweep-flags.ts";
 import {
   type ResolvedTask,
   type TaskFlags,
@@ -34,6 +36,7 @@ export interface TaskCommandLineFlags
     ProviderFlags,
     TaskFlags,
     ManagedFlags,
+    SweepFlags,
     ResumeFlags {
   readonly wait?: boolean | undefined;
   readonly stopOnExit?: boolean | undefined;
@@ -54,9 +57,15 @@ export async function taskFromCommandLine(
       ...given.prepared,
       ...(given.prepared.file && { typed: generatedAccessOf(given.prepared.file) }),
     };
-  const { args, typed } = await withResumedSettings(context, words, given);
+  const named = words.length === 1 && words[0] === "" ? [] : words;
+  if (named.length === 0 && given.commands === undefined)
+    throw new DekuperError("USAGE", "Name a script, a task file, or a command after --.", {
+      hint: "For example: dekuper run train.py",
+    });
+  const find = given.commands === undefined ? findTask : await findListedTask(context, given.commands);
+  const { args, typed } = await withResumedSettings(context, named, given, find);
   const { network } = await context.findNetwork();
-  const task = await findTask(args, { ...typed, images: Object.keys(network.images), shell: context.env });
+  const task = await find(args, { ...typed, images: Object.keys(network.images), shell: context.env });
   const nodes = await resolveNodeFlags(context);
   const found = { ...task, nodes };
   const flags = { ...typed, ...nodes };
@@ -86,10 +95,12 @@ export async function taskFromCommandLine(
     isCommand,
     context.env,
   );
-  const approveWith = formatRunCommand(args, { slurm: flags.slurm }, isCommand, context.env).replace(
-    " run",
-    " approve",
-  );
+  const approveWith = formatRunCommand(
+    args,
+    { slurm: flags.slurm, commands: flags.commands },
+    isCommand,
+    context.env,
+  ).replace(" run", " approve");
   return { ...found, again, recorded, approveWith };
 }
 
@@ -102,13 +113,14 @@ async function withResumedSettings(
   context: CommandContext,
   args: readonly string[],
   given: TaskCommandLineFlags,
+  find: typeof findTask,
 ): Promise<{ readonly args: readonly string[]; readonly typed: TaskCommandLineFlags }> {
   const { resume } = normalizeResumeFlags(given);
   if (!resume) return { args, typed: given };
-  const task = await findTask(args, { ...given, shell: context.env });
+  const task = await find(args, { ...given, shell: context.env });
   const isCommand = task.file?.inferred?.hasFile === false;
   const line = formatRunCommand(args, {}, isCommand, context.env);
-  const isSweep = (given.sweep ?? task.array) !== undefined;
+  const isSweep = (given.sweep ?? task.array ?? task.commands) !== undefined;
   const own = taskFlagsOf(context);
   const request = { resume, name: own.name, line, isSweep, isEarlier: given.earlier };
   const resumed = await findResumedRun(context, task, request);
@@ -151,6 +163,8 @@ export function formatRunCommand(
   const options = [
     ...taskFlagsToArgs({ ...flags, env }),
     ...(flags.sweep ?? []).flatMap((values) => ["--sweep", shellQuote(values)]),
+    ...(flags.commands === undefined ? [] : ["--commands", shellQuote(flags.commands)]),
+    ...(flags.maxParallel === undefined ? [] : ["--max-parallel", shellQuote(flags.maxParallel)]),
     ...providerFlagsToArgs(flags),
     ...managedFlagsToArgs(flags),
     ...(flags.metric === undefined ? [] : ["--metric", shellQuote(flags.metric)]),

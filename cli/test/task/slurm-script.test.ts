@@ -101,8 +101,8 @@ describe("a Slurm script", () => {
     assert.deepEqual(sweepWithArray(array, { resume: true }), sweepWithArray(array, {}));
     assert.throws(() => sweepWithArray(array, { previous: true }), /has #SBATCH --array/);
     assert.throws(() => sweepWithArray(array, { isSingleRun: true }), /several runs/);
-    const large = await job("-a 0-999");
-    assert.throws(() => sweepWithArray(large.array, {}), /1000 jobs/);
+    const large = await job("-a 0-10000");
+    assert.throws(() => sweepWithArray(large.array, {}), /10,001 jobs, but a sweep has at most 10,000/);
   });
 
   it("gets its --signal, a minute early unless it says otherwise", async () => {

@@ -28,7 +28,8 @@ interface Flags extends TaskCommandLineFlags, ResumeFlags {
 export const plan: Handler<Flags> = async (context, args, flags) => {
   const wanted = await taskFromCommandLine(context, args, flags);
   const session = await context.session();
-  const values = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
+  const swept = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
+  const values = wanted.commands ? { commands: wanted.commands } : swept;
   const trials = values && trialsOf(values);
   const { resume, earlier, previous, wait } = { ...flags, ...normalizeResumeFlags(flags) };
   const options = await taskOptionsOf(context, wanted, { isLaunch: false });

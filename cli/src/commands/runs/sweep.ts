@@ -33,6 +33,7 @@ interface SweepFlags
   readonly to?: string | undefined;
   readonly keep?: string | undefined;
   readonly metric?: string | undefined;
+  readonly maxParallel?: string | undefined;
 }
 
 /**
@@ -50,7 +51,8 @@ export async function sweep(
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();
   const reporter = new Reporter(context);
-  const values = trialsOf(flags.sweep).map(maskTrialValues);
+  const swept = wanted.commands ? { commands: wanted.commands } : flags.sweep;
+  const values = trialsOf(swept).map(maskTrialValues);
   let isSubmitted = false;
   const options = {
     ...launchPrompts(context, session, flags, reporter, (proposal) =>
@@ -62,11 +64,11 @@ export async function sweep(
     earlier: flags.earlier,
     previous: flags.previous,
     rerun: flags.rerun,
-    maxParallel: wanted.array?.maxParallel,
+    maxParallel: flags.maxParallel === undefined ? wanted.array?.maxParallel : Number(flags.maxParallel),
     onEvent: (event: Parameters<Reporter["show"]>[0]) => (isSubmitted ? undefined : reporter.show(event)),
   };
   const runs = await launchWithManagedOffer(context, flags.detach, options, (chosen) =>
-    session.dekuper.sweep(wanted.path, flags.sweep, chosen),
+    session.dekuper.sweep(wanted.path, swept, chosen),
   ).catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   isSubmitted = true;
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);

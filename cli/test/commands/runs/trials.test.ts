@@ -11,17 +11,6 @@ import { drawChart } from "../../../src/output/chart.ts";
 import { metricsJson, selectMetrics } from "../../../src/output/figures.ts";
 
 describe("the trials of a sweep", () => {
-  it("are every combination of the values", () => {
-    assert.deepEqual(trialsOf(["lr=1e-3,1e-4", "epochs=1"]), [
-      { lr: "1e-3", epochs: "1" },
-      { lr: "1e-4", epochs: "1" },
-    ]);
-    for (const wrong of ["lr", "lr=", "1e-3,1e-4"])
-      assert.throws(() => trialsOf([wrong]), /expected lr=1e-3,1e-4/);
-    const many = Array.from({ length: 17 }, (_, value) => value).join();
-    assert.throws(() => trialsOf([`a=${many}`, `b=${many}`]), /got 289 trials, expected at most 256/);
-  });
-
   it("set the task file's own variable, whatever its case", () => {
     const fileOf = (env: string) => parseTaskFile(`name: x\nenv: ${env}\nresources: { duration: 1m }\n`);
     for (const env of ["[LR, A=1]", "{ LR: 5, A: 1 }"]) {

@@ -30,7 +30,7 @@ import type { RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
 import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
 import { replicasOf } from "../task/roles.ts";
-import { taskOfTrial, trialsOf } from "../task/trials.ts";
+import { type SweepValues, taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import { type AccessCallback, accessOptionsOf } from "./access/gate.ts";
 import type { Env } from "./bucket/address.ts";
@@ -229,7 +229,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     path: string,
     options: TaskOptions & {
       readonly trials?: number | undefined;
-      readonly sweep?: readonly string[] | undefined;
+      readonly sweep?: SweepValues | undefined;
     } = {},
   ): Promise<Proposal> {
     const refusals: DekuperError[] = [];
@@ -260,14 +260,15 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   }
 
   /**
-   * Submits a trial for each combination of values, such as `lr=1e-3,1e-4`. Each trial is ordered once it is supervised. A
-   * trial that has succeeded or is running with the same code and data is not paid for again: its handle is returned.
+   * Submits a trial for each combination of values, such as `["lr=1e-3,1e-4"]`, or for each line of `{ commands }`. Each
+   * is ordered once it is supervised. A trial that has succeeded or is running with the same code and data is not paid
+   * for again: its handle is returned.
    */
   async sweep(
     path: string,
-    values: readonly string[],
+    values: SweepValues,
     options: Omit<TaskOptions, "wait"> & {
-      /** @internal How many trials may run at once. */
+      /** How many trials may run at once. Default: as many as providers have room for. */
       readonly maxParallel?: number | undefined;
     } = {},
   ): Promise<RunHandle[]> {
@@ -321,11 +322,13 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
 
   #trialsOf(
     path: string,
-    values: readonly string[],
+    values: SweepValues,
     options: TaskOptions & { readonly file: TaskFile; readonly maxParallel?: number | undefined },
     folder: string,
   ): Submission[] {
     const { file, maxParallel } = options;
+    if (maxParallel !== undefined && !(Number.isSafeInteger(maxParallel) && maxParallel > 0))
+      throw new DekuperError("USAGE", `maxParallel: got ${maxParallel}, expected a count above 0.`);
     return trialsOf(values).map((values, at) => {
       const own = taskOfTrial(file, at + 1, values);
       return {

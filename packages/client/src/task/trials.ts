@@ -1,47 +1,89 @@
-import { withOverrides } from "@dekuper/project/command";
+import { withCommandLine, withOverrides } from "@dekuper/project/command";
 import { DekuperError, MAX_TRIALS, msg, option, subject, type TaskFile } from "@dekuper/protocol";
-import { holdsWrittenSecret, secretsIn } from "./env/inline-secrets.ts";
+import { holdsWrittenSecret, replaceValues, secretsIn } from "./env/inline-secrets.ts";
 import { requireNoRoles } from "./roles.ts";
+import { invalidSweepError, isOverride, parseSweep } from "./sweep-syntax.ts";
 
-/** Variables and overrides of one trial, from the command line. */
+export { isOverride };
+
+/** The variables and overrides of one trial. A job of a list has only its `command line`. */
 export type TrialValues = Readonly<Record<string, string>>;
 
-const SWEEP_ARGUMENT = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+)$/s;
-/** In an override, commas between brackets belong to one value. */
-const OVERRIDE_VALUE = /(?:\[(?:[^[\]]|\[[^[\]]*\])*\]|\{[^{}]*\}|[^,])+/g;
+/** What varies between trials: arguments such as `lr=1e-3,1e-4`, or a list of unrelated command lines. */
+export type SweepValues = readonly string[] | { readonly commands: readonly string[] };
 
-/** Returns true if a swept name, such as `optimizer.lr` or `++seed`, is passed as a Hydra override instead of a variable. */
-export const isOverride = (name: string): boolean => /[+./@]/.test(name);
+/** Where the values of a list's job have its command. No variable or override can have this name. */
+export const COMMAND_KEY = "command line";
 
-/** Returns every combination of values such as `lr=1e-3,1e-4`, in order. Throws `USAGE`. */
-export function trialsOf(sweeps: readonly string[]): readonly TrialValues[] {
+const formatCount = (count: number | bigint): string => count.toLocaleString("en-US");
+
+/** Returns every combination of the values, in order, or one trial for each command. Throws `USAGE`. */
+export function trialsOf(values: SweepValues): readonly TrialValues[] {
+  if ("commands" in values) return jobsOf(values.commands);
+  const swept = values.map(parseSweep);
+  requireDistinct(swept.map(({ name }) => name.replace(/^\++/, name.match(/[./@]/) ? "" : "+")));
+  const count = swept.reduce((product, one) => product * one.count, 1n);
+  if (count > MAX_TRIALS)
+    throw invalidSweepError(
+      `${formatCount(count)} trials`,
+      `at most ${formatCount(MAX_TRIALS)}`,
+      "Give fewer values, or let each trial loop over some of them.",
+    );
   let trials: readonly TrialValues[] = [{}];
-  for (const sweep of sweeps) {
-    const [, name = "", list = ""] = SWEEP_ARGUMENT.exec(sweep) ?? [];
-    const values = list.match(isOverride(name) ? OVERRIDE_VALUE : /[^,]+/g) ?? [];
-    if (values.length === 0) throw invalidSweepError(JSON.stringify(sweep), "lr=1e-3,1e-4");
-    trials = trials.flatMap((trial) => values.map((value) => ({ ...trial, [name]: value })));
+  for (const { name, build } of swept) {
+    const choices = build();
+    trials = trials.flatMap((trial) => choices.map((value) => ({ ...trial, [name]: value })));
   }
-  if (trials.length <= MAX_TRIALS) return trials;
-  throw invalidSweepError(`${trials.length} trials`, `at most ${MAX_TRIALS}`);
+  return trials;
 }
 
-const invalidSweepError = (got: string, expected: string): DekuperError =>
-  new DekuperError("USAGE", msg`${subject("sweep", "--sweep: ")}got ${got}, expected ${expected}.`, {
-    details: { field: "sweep", got, expected },
-  });
+function jobsOf(commands: readonly string[]): TrialValues[] {
+  const isBlank = commands.some((line) => line.trim() === "");
+  if (!isBlank && commands.length > 0 && commands.length <= MAX_TRIALS)
+    return commands.map((line) => ({ [COMMAND_KEY]: line }));
+  const got = isBlank ? "an empty command" : `${formatCount(commands.length)} commands`;
+  throw new DekuperError(
+    "USAGE",
+    `The list has ${got}, but needs 1 to ${formatCount(MAX_TRIALS)} commands.`,
+    {
+      hint: "One command can do several things, as in: python a.py && python b.py",
+    },
+  );
+}
+
+function requireDistinct(names: readonly string[]): void {
+  const repeated = names.find((name, at) => names.indexOf(name) < at);
+  if (repeated !== undefined)
+    throw invalidSweepError(
+      `${repeated} twice`,
+      "each name once",
+      `List all its values together, as in ${repeated}=1,2,3,4`,
+    );
+}
+
+/** Sorts a trial's values by how they reach its program. A list's command is neither. */
+export function splitValues(values: TrialValues): Record<"variables" | "overrides", [string, string][]> {
+  const entries = Object.entries(values).filter(([name]) => name !== COMMAND_KEY);
+  return {
+    variables: entries.filter(([name]) => !isOverride(name)),
+    overrides: entries.filter(([name]) => isOverride(name)),
+  };
+}
 
 /** Returns the task for one trial, numbered from 1. A swept `lr` sets `LR` if the file has that variable. Throws `USAGE`. */
 export function taskOfTrial(file: TaskFile, number: number, values: TrialValues): TaskFile {
   requireNoRoles(file);
+  const name = trialNameOf(file.name, number);
+  const line = values[COMMAND_KEY];
+  if (line !== undefined) return { ...withCommandLine(file, line), name };
   const nameIn = (item: string) => item.split("=")[0] ?? "";
   const own = Array.isArray(file.env) ? file.env.map(nameIn) : Object.keys(file.env ?? {});
-  const overrides = Object.entries(values).filter(([name]) => isOverride(name));
-  const variables = Object.entries(values)
-    .filter(([name]) => !isOverride(name))
-    .map(([name, value]) => {
-      return [own.find((other) => other.toLowerCase() === name.toLowerCase()) ?? name, value] as const;
-    });
+  const { overrides, variables: written } = splitValues(values);
+  const variables = written.map(([name, value]) => {
+    const isAlike = (other: string): boolean => other.toLowerCase() === name.toLowerCase();
+    return [own.includes(name) ? name : (own.find(isAlike) ?? name), value] as const;
+  });
+  requireDistinct(variables.map(([name]) => name));
   const swept = new Set(variables.map(([name]) => name));
   const fixed = file.translated?.expanded?.find((name) => swept.has(name));
   if (fixed !== undefined)
@@ -62,11 +104,12 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
     file,
     overrides.map((override) => override.join("=")),
   );
-  return { ...task, env, swept: [...swept], name: trialNameOf(file.name, number) };
+  return { ...task, env, swept: [...swept], name };
 }
 
-/** Returns a trial's name, which leaves room for four digits within the limit on names. */
-export const trialNameOf = (sweep: string, number: number): string => `${sweep.slice(0, 58)}-${number}`;
+/** Returns a trial's name, which leaves room for at least four digits within the limit on names. */
+export const trialNameOf = (sweep: string, number: number): string =>
+  `${sweep.slice(0, 62 - Math.max(4, `${number}`.length))}-${number}`;
 
 export const MASKED_VALUE = "***";
 
@@ -74,6 +117,7 @@ export const MASKED_VALUE = "***";
 export const maskTrialValues = (values: TrialValues): TrialValues =>
   Object.fromEntries(
     Object.entries(values).map(([name, value]) => {
+      if (name === COMMAND_KEY) return [name, replaceValues(value, secretsIn(value), () => MASKED_VALUE)];
       const isSecret = isOverride(name)
         ? secretsIn(`${name}=${value}`).length > 0
         : holdsWrittenSecret(name, value);
@@ -81,8 +125,9 @@ export const maskTrialValues = (values: TrialValues): TrialValues =>
     }),
   );
 
-/** Formats a trial's values, as in `lr=1e-3 epochs=4`. */
-export const describeTrial = (values: TrialValues) =>
+/** Formats a trial's values, as in `lr=1e-3 epochs=4`, or returns its command. */
+export const describeTrial = (values: TrialValues): string =>
+  values[COMMAND_KEY] ??
   Object.entries(values)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");

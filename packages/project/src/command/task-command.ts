@@ -96,6 +96,22 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
   };
 }
 
+/** Returns the task for one line of a list. The line takes the place of `$SWEEP_ARGS`, or else of the whole command. */
+export function withCommandLine(file: TaskFile, line: string): TaskFile {
+  const { translated, command = "" } = file;
+  const filled = (text: string): string =>
+    hasSweepPlaceholder(file) ? text.replace(SWEEP_PLACEHOLDER, () => line) : line;
+  const { script, text } = toTaskCommand(command);
+  return {
+    ...file,
+    command: filled(script ?? text),
+    ...(translated && { translated: { ...translated, commandText: filled(translated.commandText) } }),
+  };
+}
+
+export const hasSweepPlaceholder = ({ command = "" }: TaskFile): boolean =>
+  hasPlaceholder(command, SWEEP_PLACEHOLDER);
+
 /** Returns true if arguments appended to the command would reach the user's program. */
 function takesArguments(script: string | undefined, words: readonly string[]): boolean {
   if (script !== undefined && !canAppendArguments(script)) return false;

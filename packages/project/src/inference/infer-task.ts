@@ -36,7 +36,12 @@ import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text
 import { planInstallation } from "./packages/installation.ts";
 import { isOutside, uploadedPathOf } from "./packages/local-paths.ts";
 import type { PackageRequests } from "./packages/requested-packages.ts";
-import { type CommandPaths, gitIgnoredInputWarnings, resolveCommandPaths } from "./typed-paths.ts";
+import {
+  type CommandPaths,
+  gitIgnoredInputWarnings,
+  resolveCommandPaths,
+  resolveListedPaths,
+} from "./typed-paths.ts";
 
 /** A project, and the command that the user would type to run it locally. */
 export interface TaskRequest {
@@ -66,6 +71,8 @@ export interface TaskRequest {
   readonly launcher?: string | undefined;
   /** @internal The packages and extras that the user asks for. */
   readonly requested?: PackageRequests | undefined;
+  /** @internal Set if each item of `command` is the shell line of one job. The task's command is then a placeholder. */
+  readonly isList?: boolean | undefined;
   /** @internal Variables that the arguments may refer to, such as those of a sweep. */
   readonly variables?: readonly string[] | undefined;
 }
@@ -76,6 +83,8 @@ export interface InferredTask {
   readonly file: TaskFile;
   /** Ways in which the run will differ from running the command locally. */
   readonly warnings: readonly TaskWarning[];
+  /** @internal For a list, its lines with the project's paths rewritten for the pod. */
+  readonly commands?: readonly string[] | undefined;
 }
 
 /**
@@ -89,15 +98,16 @@ export interface InferredTask {
  * await dekuper.run("task.yaml", { file });
  */
 export async function inferTask(request: TaskRequest): Promise<InferredTask> {
-  const { files, folder = "", gpu, extra = [], variables = [] } = request;
+  const { files, folder = "", gpu, extra = [], variables = [], isList } = request;
   const [first = ""] = request.command;
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
   const requested = parseGpu(gpu ?? 0);
-  const script = request.launcher || SCRIPT_EXTENSION.test(first) ? await resolveScript(request) : undefined;
+  const isScript = !isList && (request.launcher || SCRIPT_EXTENSION.test(first));
+  const script = isScript ? await resolveScript(request) : undefined;
   const typed =
     script === undefined ? request.command : request.command.with(0, relativePathFrom(folder, script));
-  const paths = await resolveCommandPaths(files, typed, folder);
-  const text = commandTextOf(paths.words, variables);
+  const paths = await (isList ? resolveListedPaths : resolveCommandPaths)(files, typed, folder);
+  const text = isList ? paths.words.join("\n") : commandTextOf(paths.words, variables);
   const sources = await findReachableSources(files, text, folder, script === undefined ? [] : [script]);
   const main = sources[0]?.path;
   const command =
@@ -131,10 +141,12 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
       })),
   );
   const uploaded = { ...paths, named: [...paths.named, ...installed] };
+  // The line break makes the `cd` hold for all of a line, whatever operators it has.
+  const started = isList ? "$SWEEP_ARGS\n" : command;
   const fields = {
     template: isBare ? "batch" : "pytorch",
     setup: installation.setup,
-    command: folder === "" ? command : prefixWithCd(folder, command),
+    command: folder === "" ? started : prefixWithCd(folder, started),
     inputs: inferInputs(request, uploaded, sources, installation.paths?.filter(isOutside) ?? []),
     network: network.length > 0 ? network : undefined,
     resources:
@@ -161,6 +173,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
       },
     },
     warnings,
+    ...(isList && { commands: paths.words }),
   };
 }
 
@@ -232,8 +245,9 @@ function inferInputs(
   const paths = isLoose
     ? [...code, ...named.map(({ path }) => path)]
     : ["", ...named.flatMap(({ path, isIgnored }) => (isIgnored ? path : []))];
-  const inputs = [...new Set(paths)]
-    .filter((path) => !paths.some((other) => other !== "" && path.startsWith(`${other}/`)))
+  const all = new Set(paths);
+  const inputs = [...all]
+    .filter((path) => !folderAndAncestors(folderOf(path)).some((other) => other !== "" && all.has(other)))
     .map((path) => {
       const from = relativePathFrom(taskFolder, path);
       return taskFolder === "" && !path.includes("/") ? from : { from, to: path || "." };

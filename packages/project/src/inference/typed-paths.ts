@@ -1,7 +1,8 @@
 import { aboutPath, msg, onCommandLine, shellQuote, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import { isKeyPath } from "../base/key-files.ts";
 import { folderOf, joinPaths } from "../base/paths.ts";
-import type { ProjectFiles } from "../base/project-files.ts";
+import type { ProjectFiles, ResolvedPath } from "../base/project-files.ts";
+import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
 
 /** A command's arguments with project paths rewritten for the pod, and the files they refer to. */
 export interface CommandPaths {
@@ -39,6 +40,7 @@ const SCRIPT_PATH = /(?<=["'])\/[^\0\n,:"']*|(?<=^|[\s,:=<>])\/(?:\\ |[^\0\s,:"'
 /** Matches the text before a path on another machine: a URL, or a host as in `host:/data`. */
 const REMOTE_PREFIX = /:\/\/[^\s,]*$|(?:^|[\s,="'])\w[\w.@-]*:$/;
 const MAX_PATH_LENGTH = 1024;
+const MAX_NAMED_PATHS = 8;
 
 /**
  * Finds the paths in a command's arguments, including `--data=PATH` and `data.root=PATH`, and rewrites absolute ones for
@@ -98,6 +100,38 @@ export async function resolveCommandPaths(
     }
   }
   return { words, named, warnings };
+}
+
+/** Like `resolveCommandPaths`, for a list of shell lines. `words` has one item for each line. */
+export async function resolveListedPaths(
+  project: ProjectFiles,
+  lines: readonly string[],
+  folder: string,
+): Promise<CommandPaths> {
+  // Thousands of lines repeat the same few words.
+  const located = new Map<string, Promise<ResolvedPath>>();
+  const { locate } = project;
+  const locateOnce = (typed: string, from: string): Promise<ResolvedPath> => {
+    const key = `${from}\0${typed}`;
+    const found = located.get(key) ?? (locate?.(typed, from) as Promise<ResolvedPath>);
+    located.set(key, found);
+    return found;
+  };
+  const files = locate ? { ...project, locate: locateOnce } : project;
+  const words: string[] = [];
+  const named = new Map<string, CommandPaths["named"][number]>();
+  const warnings = new Map<string, TaskWarning>();
+  for (const line of lines) {
+    const [own = ""] = await stripVenvPrefix(files, [line], folder);
+    words.push((await rewriteEmbeddedPaths(files, own, SCRIPT_PATH)).text);
+    for (const command of parseShell(line).commands) {
+      const typed = argumentsOf(command).map(({ text }) => text);
+      const paths = await resolveCommandPaths(files, typed, folder);
+      for (const one of paths.named) named.set(one.path, one);
+      for (const one of paths.warnings) warnings.set(JSON.stringify(one), one);
+    }
+  }
+  return { words, named: [...named.values()], warnings: [...warnings.values()] };
 }
 
 /**
@@ -163,6 +197,7 @@ const takesInput = (option: string): boolean => !OUTPUT_OPTION.test(option) && !
 export function gitIgnoredInputWarnings({ named }: Pick<CommandPaths, "named">): TaskWarning[] {
   const paths = new Set(named.flatMap(({ path, isIgnored }) => (isIgnored ? path : [])));
   if (paths.size === 0) return [];
-  const message = `Git ignores ${[...paths].join(", ")}, but the task needs it, so it is uploaded. To exclude it, name it in .dekuperignore.`;
+  const more = paths.size > MAX_NAMED_PATHS ? ` and ${paths.size - MAX_NAMED_PATHS} more` : "";
+  const message = `Git ignores ${[...paths].slice(0, MAX_NAMED_PATHS).join(", ")}${more}, but the task needs it, so it is uploaded. To exclude it, name it in .dekuperignore.`;
   return [{ kind: "project-note", message }];
 }

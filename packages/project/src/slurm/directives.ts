@@ -92,12 +92,20 @@ export interface JobArray {
 /** Slurm's largest possible index. */
 const MAX_ARRAY_INDEX = 4_000_000;
 
+const formatCount = (count: number): string => count.toLocaleString("en-US");
+
 export function parseArray(value: string): JobArray {
   const [, ranges = "", limit] = /^\[?([\d,:-]+)\]?(?:%(\d+))?$/.exec(value) ?? [];
   const indexes = new Set<number>();
   for (const range of ranges.split(",")) {
     const [, first, last = first, step = "1"] = /^(\d+)(?:-(\d+)(?::([1-9]\d*))?)?$/.exec(range) ?? [];
-    if (!(Number(first) <= Number(last) && Number(last) <= MAX_ARRAY_INDEX))
+    if (Number(last) > MAX_ARRAY_INDEX)
+      throw invalidValueError(
+        "array",
+        value,
+        `at most ${formatCount(MAX_TRIALS)} jobs, with indexes up to ${formatCount(MAX_ARRAY_INDEX)}`,
+      );
+    if (!(Number(first) <= Number(last)))
       throw invalidValueError("array", value, "indexes such as 0-15, 1,3,5, 0-15:4 or 0-15%2");
     for (let index = Number(first); index <= Number(last); index += Number(step)) indexes.add(index);
   }
@@ -114,7 +122,7 @@ export const ARRAY_INDEX_VARIABLE = "SLURM_ARRAY_TASK_ID";
 export function sweepOfArray({ indexes }: JobArray): string {
   if (indexes.length <= MAX_TRIALS) return `${ARRAY_INDEX_VARIABLE}=${indexes.join(",")}`;
   throw directiveError(
-    `--array has ${indexes.length} jobs, but a sweep has at most ${MAX_TRIALS}.`,
+    `--array has ${formatCount(indexes.length)} jobs, but a sweep has at most ${formatCount(MAX_TRIALS)}.`,
     `Run a part of it with --sweep ${ARRAY_INDEX_VARIABLE}=${indexes.slice(0, 3).join(",")}`,
   );
 }

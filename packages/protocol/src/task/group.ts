@@ -11,8 +11,8 @@ import { MAX_LEASES } from "../chain/order.ts";
 export const MAX_MESH_WORKERS = 254;
 /** The most replicas of all roles together. */
 export const MAX_SEATS = MAX_LEASES;
-/** Maximum number of trials in a sweep, or of jobs in an array. */
-export const MAX_TRIALS = 256;
+/** Maximum number of trials in a sweep, or of jobs in an array or a list. */
+export const MAX_TRIALS = 10_000;
 export const LEAD_SEAT = 0;
 /** How long the other members wait for a lead that is lost or is being replaced, in seconds. */
 export const LEAD_TIMEOUT_SECONDS = 600;

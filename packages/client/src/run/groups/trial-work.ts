@@ -12,7 +12,7 @@ import type { Run } from "../../model/run.ts";
 import { createInputTrees } from "../../task/input-trees.ts";
 import { isSameSpec } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { isOverride, MASKED_VALUE, type TrialValues } from "../../task/trials.ts";
+import { COMMAND_KEY, isOverride, MASKED_VALUE, type TrialValues } from "../../task/trials.ts";
 import type { Account } from "../account.ts";
 import { revealSharedSecrets } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
@@ -42,7 +42,9 @@ function withoutValues(spec: TaskSpec, values: TrialValues): TaskSpec {
   let { command } = spec;
   for (const [name, value] of Object.entries(values)) {
     const word = `${name}=${value}`;
-    if (!isOverride(name)) env[keyFor(spec.env, name)] = "";
+    // The interpreter in front of a list's script follows from its line.
+    if (name === COMMAND_KEY) command = command.slice(-1).map((script) => script.replaceAll(value, ""));
+    else if (!isOverride(name)) env[keyFor(spec.env, name)] = "";
     else command = command.flatMap((part) => (part === word ? [] : part.replaceAll(shellQuote(word), "")));
   }
   return { ...spec, env, command };
