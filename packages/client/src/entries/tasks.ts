@@ -27,5 +27,13 @@ export { describeCommand, describeSetup, sanitizeForDisplay } from "../task/prev
 export { goalOf, rankTrials } from "../task/ranking.ts";
 export { describeHubRefusal, type HubLogin } from "../task/sources/hub-files.ts";
 export type { PreparedTask } from "../task/task.ts";
-export { describeTrial, maskTrialValues, type TrialValues, taskOfTrial, trialsOf } from "../task/trials.ts";
+export {
+  COMMAND_KEY,
+  describeTrial,
+  maskTrialValues,
+  type SweepValues,
+  type TrialValues,
+  taskOfTrial,
+  trialsOf,
+} from "../task/trials.ts";
 export type { RunNotification } from "../task/webhook.ts";

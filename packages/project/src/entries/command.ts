@@ -15,5 +15,5 @@ export {
   readCommandSources,
   readReferencedScripts,
 } from "../command/sources.ts";
-export { withOverrides } from "../command/task-command.ts";
+export { hasSweepPlaceholder, withCommandLine, withOverrides } from "../command/task-command.ts";
 export { quotedArgument, splitAtArguments } from "../inference/command-text.ts";
