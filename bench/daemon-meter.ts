@@ -7,7 +7,7 @@ import { numberIn } from "./report.ts";
 const TICK_MS = 10;
 
 /** Returns the processor time so far of the process with this folder in /proc. */
-function cpuMsOf(folder: string): number {
+export function cpuMsOf(folder: string): number {
   const stat = readFileSync(`${folder}/stat`, "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;

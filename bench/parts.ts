@@ -12,7 +12,7 @@ export interface Size {
 
 /** A measurement that runs by itself, on a market of its own. */
 export interface Part {
-  /** `BENCH` or `BENCH/PART`. */
+  /** `BENCH`, or a path such as `BENCH/PART`. */
   readonly name: string;
   readonly measure: (size: Size) => Promise<Report>;
 }
@@ -21,6 +21,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "start/kubernetes": async () => (await import("./start.ts")).measureStart(),
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   "loop/edit": async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
+  "peers/slurm/jobs": async ({ runs }) => (await import("./peers/many-jobs.ts")).measureManyJobs(runs),
+  "peers/slurm/day": async ({ runs }) => (await import("./peers/lab-day.ts")).measureLabDay(runs),
   gas: async () => (await import("./gas.ts")).measureGas(),
   "chain/commands": async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
@@ -57,7 +59,7 @@ const benchOf = (part: string): string => part.replace(/\/.*/, "");
 export function selectParts(names: readonly string[]): readonly Part[] {
   if (names.length === 0) return PARTS;
   const selected = names.flatMap((wanted) => {
-    const found = PARTS.filter(({ name }) => name === wanted || benchOf(name) === wanted);
+    const found = PARTS.filter(({ name }) => `${name}/`.startsWith(`${wanted}/`));
     if (found.length > 0) return found;
     const known = new Set(PARTS.flatMap(({ name }) => [benchOf(name), name]));
     throw new RangeError(`There is no bench ${wanted}. There are ${[...known].join(", ")}.`);

@@ -30,6 +30,23 @@ test("loop/edit times a run on a kept machine, and counts what one changed line 
   assert.ok((again?.sentShare ?? 1) < 0.01);
 });
 
+test("peers/slurm runs the same jobs on Slurm and on both markets", { skip: unlessFull }, async () => {
+  const { trials, list, loop, waiting } = await bench("peers/slurm/jobs", "--runs", "16");
+  for (const row of [trials, list, loop]) assertMeasured(row, ["0", "1", "2"]);
+  for (const side of [0, 1]) assertMeasured(waiting?.[side] as never, ["submitMs", "memoryMiB"]);
+});
+
+test("peers/slurm replays a lab's day on both, and finds every job's start", async () => {
+  const { seconds, waits } = await bench("peers/slurm/day", "--runs", "12");
+  assertMeasured(seconds, ["0", "1"]);
+  assert.equal(
+    Object.values(waits ?? {})
+      .flat()
+      .filter((wait) => Number.isFinite(wait) && wait >= 0).length,
+    24,
+  );
+});
+
 test("checkpoints/ssh times rsync into a pod and to OpenSSH", async () => {
   assertMeasured((await bench("checkpoints/ssh", "--runs", "1")).ssh, ["oursMs", "ratio"]);
 });

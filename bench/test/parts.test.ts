@@ -11,6 +11,7 @@ const bench = (args: readonly string[]): SpawnSyncReturns<string> =>
 
 test("the name of a bench selects all its parts, and that of a part only the part", () => {
   assert.deepEqual(namesOf("across"), ["across/link", "across/rollouts"]);
+  assert.deepEqual(namesOf("peers/slurm"), ["peers/slurm/jobs", "peers/slurm/day"]);
   assert.deepEqual(namesOf("training/reserved", "latency"), ["training/reserved", "latency"]);
   assert.deepEqual(namesOf("across/link", "across"), namesOf("across"));
 });
