@@ -1,6 +1,7 @@
 /** Reads a folder with one folder of images for each label, which may be below folders such as `train` and `val`. */
 import { isDekuperError } from "@dekuper/protocol";
 import { imageSize } from "image-size";
+import { folderNamesError } from "./folder-names.ts";
 import { isCutShort, isReadableFormat } from "./image-formats.ts";
 import { IMAGE_NAME } from "./parts.ts";
 import { type BadRow, counted, dataError, quotedList } from "./problems.ts";
@@ -71,6 +72,10 @@ export async function readImages(
       "Choose the folder that has one folder for each label, as in photos/cats/1.jpg. For text, choose one file.",
     );
   const folders = foldersOf(images);
+  const unreadable = images.flatMap(({ path, rawPath }, at) =>
+    rawPath && /\P{ASCII}/u.test(String(folders[at])) ? { path, rawPath } : [],
+  );
+  if (unreadable.length > 0) throw folderNamesError(unreadable);
   // A folder "train" with images directly in it is a label, like "bus".
   const nested = folders.filter(([top = "", label]) => label !== undefined && splitOfPath(top));
   const isSplit =

@@ -1,5 +1,6 @@
 /** Gives a file's columns their roles, by their names and their first values, or says what the user must decide. */
 import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
+import { type Candidate, candidateOf, choiceDetails, describeCandidates } from "./candidates.ts";
 import { type ColumnContent, candidatesAmong, contentOf } from "./column-content.ts";
 import {
   cellText,
@@ -139,11 +140,25 @@ function hasTagLists(names: readonly string[], head: readonly Fields[]): boolean
   return new Set(lengths).size < lengths.length;
 }
 
-/** `details.columns` has the names as JSON, for a client that lets the user choose among them. */
+/** Returns each column with its first values, and the role that they fit. */
+function columnCandidates(names: readonly string[], head: readonly Fields[]): Candidate[] {
+  const contents = contentsOf(names, head);
+  const { labels, texts } = candidatesAmong(contents);
+  const isList = (name: string): boolean => Array.isArray(valueAt(head[0], name));
+  return [...contents].map(([name, { distinct, length }]) => {
+    // Above a list of texts, a label occurs only once.
+    const isHeading = texts.some(isList) && !isList(name) && distinct.size === head.length && length < 30;
+    const suits = labels.includes(name) || isHeading ? "label" : texts.includes(name) ? "text" : undefined;
+    return { ...candidateOf(name, [...distinct]), ...(suits && { suits }) };
+  });
+}
+
+/** `details.columns` has the names as JSON, and `choicesIn` gives their values, for a client that lets the user choose. */
 export function unknownRolesError(
   names: readonly string[],
   choices: RoleChoices,
   head: readonly Fields[] = [],
+  sheets?: readonly string[],
 ): DekuperError {
   const missing = chosenColumnsOf(choices).find((name) => !findColumn(names, name));
   const cause =
@@ -154,26 +169,26 @@ export function unknownRolesError(
     fieldOf(valueAt(head[0], `${name}.0`), "role", "from") !== undefined;
   const messages = names.find(isMessages);
   const all = names.flatMap((name) => (isMessages(name) ? name : flattened([name], head)));
-  const { labels, texts } = candidatesAmong(contentsOf(all, head));
+  const columns = columnCandidates(all, head);
+  const suiting = (role: Candidate["suits"]): Candidate[] => columns.filter(({ suits }) => suits === role);
+  const namesOf = (role: Candidate["suits"]): string[] => suiting(role).map(({ name }) => name);
+  const [labels, texts] = [namesOf("label"), namesOf("text")];
   const usual = (
     role: "text" | "label" | "prompt" | "answer",
     among: readonly string[],
   ): string | undefined => among.find((name) => isUsualName(role, name));
   // A wrong suggestion is worse than none.
   const only = (among: readonly string[]): string => (among.length === 1 && among[0]) || "COLUMN";
-  const ordered = all.filter((name) => texts.includes(name));
-  const [first = "COLUMN", ...later] = ordered;
+  const [first = "COLUMN", ...later] = texts;
   const text = usual("text", texts) ?? only(texts);
   const input = text === "COLUMN" && later.length > 0 && later.length < 6 ? templateWith(first, later) : text;
   const label =
     usual(
       "label",
       all.filter((name) => !texts.includes(name)),
-    ) ??
-    labels[0] ??
-    "COLUMN";
+    ) ?? only(labels);
   const prompt = usual("prompt", all) ?? first;
-  const answer = usual("answer", all) ?? only(ordered.filter((name) => name !== prompt));
+  const answer = usual("answer", all) ?? only(texts.filter((name) => name !== prompt));
   // Positions say nothing without a value.
   const described = all.every((name, at) => name === String(at + 1))
     ? `no header, and its first row is ${all
@@ -182,12 +197,19 @@ export function unknownRolesError(
         .join(", ")}`
     : quotedList(all, 20);
   return new DekuperError("DATA_INVALID", `${cause}. The file has ${described || "none"}.`, {
-    details: { fault: "columns", columns: JSON.stringify([...new Set([...names, ...all])]) },
+    details: {
+      fault: "columns",
+      columns: JSON.stringify([...new Set([...names, ...all])]),
+      ...choiceDetails({ columns, sheets: sheets?.map((name) => candidateOf(name, [])) }),
+    },
     hint: [
       "Give the columns' names, or their positions from 1:",
       `for a classifier: ${flag("text", input)} ${flag("label", label)}`,
       `for a chat model: ${messages ? flag("messages", messages) : `${flag("prompt", prompt)} ${flag("answer", answer)}`}`,
       `for plain text:   ${flag("text", text)} --recipe chat`,
+      ...(["text", "label"] as const).flatMap((role) =>
+        suiting(role).length > 0 ? `The ${role} could be in:\n${describeCandidates(suiting(role))}` : [],
+      ),
     ].join("\n"),
   });
 }
@@ -241,7 +263,7 @@ export function layoutOf(facts: RecordFacts, head: readonly Fields[], choices: L
   if (layout === undefined)
     throw (
       (chosen.length === 0 && (preferencePairsError(names, head) ?? labelColumnsError(names, contents))) ||
-      unknownRolesError(names, choices, head)
+      unknownRolesError(names, choices, head, facts.sheets)
     );
   return { ...layout, splitColumn };
 }

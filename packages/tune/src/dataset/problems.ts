@@ -11,11 +11,16 @@ export interface BadRow {
   readonly problem: string;
   /** Set if the row is valid data for another kind of task. */
   readonly unsupported?: Unsupported;
+  /** How to correct it, where that is not obvious. It has no full stop. */
+  readonly advice?: string;
+  /** A table's row as the file has it. If its quotes are broken, the whole line is one cell. */
+  readonly cells?: readonly string[];
 }
 
 export type DataFault =
   | "format"
   | "encoding"
+  | "sheet"
   | "columns"
   | "labels"
   | "bad-rows"

@@ -29,6 +29,9 @@ import { type Split, splitNamed } from "./splits.ts";
 
 const HEAD_RECORDS = 500;
 const MAX_HEAD_BATCHES = 16;
+/** In characters. A workbook or a Parquet file stores a repeated text once, so few bytes can make long rows. */
+const MAX_BATCH_LENGTH = 4_000_000;
+const HIDDEN = { problem: "it is hidden, as by a filter", advice: "Show all rows and save the workbook" };
 
 export interface RowOptions extends ReadOptions, LayoutChoices {
   /** The user's own test rows. */
@@ -54,6 +57,8 @@ export interface ReadFacts extends Layout {
   /** What the user can choose among. */
   readonly names: readonly string[];
   readonly sheets?: readonly string[] | undefined;
+  /** The file has no header. */
+  readonly isPositional?: boolean | undefined;
   /** The rows that `where` has left out. */
   readonly excluded: number;
   readonly questions: readonly Question[];
@@ -92,6 +97,30 @@ function unusedAmong(names: readonly string[], used: readonly string[], head: re
   });
 }
 
+/**
+ * Returns a function that makes a record of each text, if the file lists the texts under their labels. Where labels
+ * repeat, a list is rather one input in pieces, such as its words.
+ */
+function itemSplitter(
+  { kind, columns }: Layout,
+  head: readonly Fields[],
+): (record: DataRecord) => DataRecord[] {
+  const { text = "", label = "" } = columns;
+  const lists = head.filter((fields) => Array.isArray(valueAt(fields, text)));
+  const labels = new Set(lists.map((fields) => cellText(valueAt(fields, label))));
+  if (kind !== "labelled-text" || labels.size <= lists.length / 2) return (record) => [record];
+  return (record) =>
+    [valueAt(record.fields, text)]
+      .flat()
+      .map((item) => ({ ...record, fields: { ...record.fields, [text]: item } }));
+}
+
+const lengthOf = ({ fields }: DataRecord): number =>
+  Object.values(fields).reduce(
+    (sum: number, value) => sum + (typeof value === "string" ? value.length : 0),
+    0,
+  );
+
 class RowReader {
   readonly warnings: string[] = [];
   readonly #options: RowOptions;
@@ -112,7 +141,12 @@ class RowReader {
     const { records, layout } = this.#first;
     const { system: _, context: __, ...needed } = layout.columns;
     const columns = records.roles || records.isPositional ? {} : needed;
-    return { ...this.#options, kinds: [layout.kind], columns: { ...this.#options.columns, ...columns } };
+    return {
+      ...this.#options,
+      kinds: [layout.kind],
+      columns: { ...this.#options.columns, ...columns },
+      ...(records.sheet && { sheet: undefined, preferredSheet: records.sheet }),
+    };
   }
 
   /** Returns the number of usable rows. `isNamed`: messages must say which file they mean. */
@@ -135,12 +169,13 @@ class RowReader {
     const placeOf = (at: BadRow["at"]): BadRow["at"] =>
       isNamed || records.unit ? `${records.unit ?? "line"} ${at}${isNamed ? ` of ${name}` : ""}` : at;
     let unused: string[] = [];
-    const toRow = ({ at: number, fields }: DataRecord): GoodRow | BadRow | [] => {
+    const toRow = ({ at: number, fields, isHidden }: DataRecord): GoodRow | BadRow | [] => {
       if (!holds(fields)) {
         this.#excluded++;
         return [];
       }
       const at = placeOf(number);
+      if (isHidden) return { at, ...HIDDEN };
       const marked = layout.splitColumn && cellText(valueAt(fields, layout.splitColumn));
       const own = split === "test" || split === "validation" || !marked ? split : splitNamed(marked);
       if (marked && own === undefined)
@@ -162,6 +197,7 @@ class RowReader {
       return { at, split: own, row, key };
     };
 
+    const itemsOf = itemSplitter(layout, head);
     let [known, usable] = [0, 0];
     for await (const batch of all) {
       if (known !== records.columns.length) {
@@ -178,10 +214,22 @@ class RowReader {
           head,
         );
       }
-      const rows = batch.flatMap((record) =>
-        "fields" in record ? toRow(record) : { ...record, at: placeOf(record.at) },
-      );
-      usable += rows.filter((row) => !("problem" in row)).length;
+      let [rows, length] = [[] as (GoodRow | BadRow)[], 0];
+      for (const record of batch) {
+        if ("problem" in record) {
+          const { cells: _, ...bad } = record;
+          rows.push({ ...bad, at: placeOf(bad.at) });
+          continue;
+        }
+        for (const row of itemsOf(record).flatMap(toRow)) {
+          rows.push(row);
+          if (!("problem" in row)) usable++;
+        }
+        length += lengthOf(record);
+        if (length < MAX_BATCH_LENGTH) continue;
+        await this.#take(rows);
+        [rows, length] = [[], 0];
+      }
       await this.#take(rows);
     }
     const pairs = usable === 0 && preferencePairsError(records.columns, head);
@@ -189,8 +237,12 @@ class RowReader {
     this.#first ??= { records, layout };
     for (const column of unused) this.#unused.add(column);
     this.#settled.add(filtered).add(layout.splitColumn);
+    const hidden = columnsUsedBy(layout.columns).filter((column) => records.hiddenColumns?.includes(column));
     this.warnings.push(
-      ...records.warnings.map((warning) => (isNamed ? `${excerpt(name, 80)}: ${warning}` : warning)),
+      ...[
+        ...records.warnings,
+        ...hidden.map((column) => `The column ${quoted(column)} is used, although its sheet hides it.`),
+      ].map((warning) => (isNamed ? `${excerpt(name, 80)}: ${warning}` : warning)),
     );
     return usable;
   }
@@ -220,6 +272,7 @@ class RowReader {
       input: { kind, columns },
       names: isBareText ? [] : names,
       sheets: records.sheets,
+      isPositional: records.isPositional,
       excluded: this.#excluded,
       questions: this.#sample.questionsAbout(
         unusedColumns.filter((name) => !ignored.includes(name)),
@@ -263,7 +316,7 @@ export async function readRows(source: DataSource, options: RowOptions, take: Ta
         msg`Choose a data file${onCommandLine(", or leave out the flags for text")}.`,
       );
     const warnings = await readImages(found.images, take);
-    const test = options.test && (await partsOf(options.test, {}));
+    const test = options.test && (await partsOf(options.test, { encoding: options.encoding }));
     if (test && !("images" in test)) throw testError("The test data has no folders of images.");
     if (test) warnings.push(...(await readImages(test.images, take, "test")));
     const input = { kind: "labelled-images", columns: {} } as const;

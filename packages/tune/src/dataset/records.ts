@@ -2,11 +2,12 @@
  * Reads any supported file as a stream of records. Its first bytes decide the format, and each format's library is loaded
  * only when a file needs it.
  */
-import { isDekuperError } from "@dekuper/protocol";
 import type { ReadOptions, Records } from "./fields.ts";
 import { type Bytes, chunksOf, type Seekable } from "./formats/lines.ts";
+import { refuseOtherArchive } from "./formats/other-kinds.ts";
 import { peek } from "./formats/peek.ts";
 import { openTextFile } from "./formats/text-file.ts";
+import { gunzipped } from "./formats/unpacking.ts";
 import type { ZipFile } from "./formats/zip.ts";
 import { dataError, quotedList } from "./problems.ts";
 
@@ -25,6 +26,8 @@ export interface DataFile {
 export interface FolderFile {
   /** Relative to the folder, with `/` between its parts. */
   readonly path: string;
+  /** Set if the encoding of `path` is only a guess. */
+  readonly rawPath?: Uint8Array | undefined;
   /** Needed if `open` gives a stream. */
   readonly size?: number;
   open(): Bytes | Promise<Bytes>;
@@ -55,34 +58,10 @@ async function blobOf(content: Bytes, chunks: AsyncIterable<Uint8Array>): Promis
   return new Blob(parts);
 }
 
-function gunzipped(chunks: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
-  const iterator = chunks[Symbol.asyncIterator]();
-  const reader = new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await iterator.next();
-      if (done) controller.close();
-      else controller.enqueue(value);
-    },
-  })
-    .pipeThrough<Uint8Array>(new DecompressionStream("gzip") as TransformStream)
-    .getReader();
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await reader.read().catch((cause: unknown) => {
-        if (isDekuperError(cause) || cause instanceof DOMException) throw cause;
-        throw dataError("format", "The gzip file is damaged or cut short.", "Download it again.");
-      });
-      if (done) controller.close();
-      else controller.enqueue(value);
-    },
-    cancel: () => reader.cancel(),
-  });
-}
-
 /** An archive often has one folder around everything. */
 function folderOf(entries: readonly ZipFile[]): DataFolder {
   let files = entries
-    .map(({ path, size, stream }): FolderFile => ({ path, size, open: stream }))
+    .map(({ stream, ...facts }): FolderFile => ({ ...facts, open: stream }))
     .filter((file) => !isSystemFile(file));
   for (;;) {
     const data = files.filter(isDataFile);
@@ -92,26 +71,34 @@ function folderOf(entries: readonly ZipFile[]): DataFolder {
   }
 }
 
-/** Returns a file's records, or the files in an archive. Throws `DATA_INVALID`. */
-export async function openFile(file: DataFile, options: ReadOptions): Promise<Records | DataFolder> {
+async function openByContent(file: DataFile, options: ReadOptions): Promise<Records | DataFolder> {
   const { name, content } = file;
   const { head, all } = await peek(chunksOf(content, file.onRead), () => true);
-  const signature = String.fromCharCode(...(head[0]?.subarray(0, 4) ?? []));
+  const [start = new Uint8Array()] = head;
+  const signature = String.fromCharCode(...start.subarray(0, 4));
   if (signature.startsWith("\x1f\x8b"))
-    return openFile({ name: name.replace(/\.gz$/i, ""), content: gunzipped(all) }, options);
+    return openByContent({ name: name.replace(/\.gz$/i, ""), content: gunzipped(all) }, options);
   if (signature === "PAR1")
     return (await import("./formats/parquet.ts")).openParquet(await blobOf(content, all));
-  if (signature !== "PK\x03\x04") return openTextFile(name, all, options);
+  if (signature !== "PK\x03\x04" && signature !== "PK\x05\x06")
+    return openTextFile(name, start, all, options);
   const { listZip, isWorkbook } = await import("./formats/zip.ts");
-  const entries = await listZip(await blobOf(content, all), file.onRead);
+  const entries = await listZip(await blobOf(content, all), options.encoding, file.onRead);
   if (isWorkbook(entries)) return (await import("./formats/workbook.ts")).openWorkbook(entries, options);
-  if (entries.some(({ path }) => path === "mimetype" || path === "[Content_Types].xml"))
-    throw dataError(
-      "format",
-      "The file is an office document, but not XLSX.",
-      "Save it as XLSX, CSV or text.",
-    );
+  refuseOtherArchive(entries.map(({ path }) => path));
   return folderOf(entries);
+}
+
+async function* withoutFillers(batches: Records["batches"]): Records["batches"] {
+  for await (const batch of batches) yield batch.filter((record) => "problem" in record || !record.isFiller);
+}
+
+/** Returns a file's records, or the files in an archive. Throws `DATA_INVALID`. */
+export async function openFile(file: DataFile, options: ReadOptions): Promise<Records | DataFolder> {
+  const opened = await openByContent(file, options);
+  return "files" in opened || options.everyRow
+    ? opened
+    : { ...opened, batches: withoutFillers(opened.batches) };
 }
 
 /** Reads a file, or the only data file in an archive. Throws `DATA_INVALID`, also while the batches are read. */

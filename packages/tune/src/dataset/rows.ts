@@ -1,6 +1,6 @@
 /** Turns a record's fields into the row that a recipe reads, or says what is wrong with them. */
-import { cellText, type Fields, fieldOf, isEmpty, isNested, valueAt } from "./fields.ts";
-import { type BadRow, quoted, type Unsupported } from "./problems.ts";
+import { cellText, type Fields, faultIn, fieldOf, isEmpty, isNested, valueAt } from "./fields.ts";
+import { type BadRow, quoted } from "./problems.ts";
 import type { Columns, InputSpec, Role } from "./roles.ts";
 import { columnsIn, fillTemplate, isTemplate } from "./template.ts";
 
@@ -41,8 +41,8 @@ const TOOL_SPEAKER = /^(tool|function|observation|ipython)/i;
 /** Not an `Error`, because a million bad rows would spend their time on stack traces. */
 class Problem {
   readonly facts: RowProblem;
-  constructor(problem: string, unsupported?: Unsupported) {
-    this.facts = unsupported ? { problem, unsupported } : { problem };
+  constructor(problem: string, more?: Omit<RowProblem, "problem">) {
+    this.facts = { problem, ...more };
   }
 }
 
@@ -57,7 +57,10 @@ function catching<Result>(build: () => Result): Result | RowProblem {
 
 function textOf(value: unknown, what: string): string {
   if (isEmpty(value)) throw new Problem(`${what} is ${value === undefined ? "missing" : "empty"}`);
-  if (isNested(value)) throw new Problem(`${what} is a list or an object, not text`);
+  if (isNested(value))
+    throw new Problem(`${what} is a list or an object, not text`, {
+      advice: "To give each item a line, put the column's name in braces, as in {text}",
+    });
   const text = cellText(value);
   if (!text.isWellFormed() || text.includes("\0")) throw new Problem(`${what} has an invalid character`);
   return text;
@@ -79,17 +82,27 @@ function spelledOut(value: unknown): string {
     .join("\n");
 }
 
+function soundValueAt(fields: Fields, column: string, what: string): unknown {
+  const value = valueAt(fields, column);
+  const fault = faultIn(value);
+  if (fault) throw new Problem(`${what} ${fault.problem}`, fault.advice ? { advice: fault.advice } : {});
+  return value;
+}
+
 function roleValue(columns: Columns, fields: Fields, role: Role): unknown {
   const column = columns[role];
   if (column === undefined) return undefined;
-  if (!isTemplate(column) || Object.hasOwn(fields, column)) return valueAt(fields, column);
+  if (!isTemplate(column) || Object.hasOwn(fields, column))
+    return soundValueAt(fields, column, `the ${role}`);
   if (columnsIn(column).every((name) => isEmpty(valueAt(fields, name)))) return "";
-  return fillTemplate(column, (name) => spelledOut(valueAt(fields, name))).trim();
+  return fillTemplate(column, (name) =>
+    spelledOut(soundValueAt(fields, name, `a part of the ${role}`)),
+  ).trim();
 }
 
 function partOf(part: unknown, what: string): string {
   const type = cellText(fieldOf(part, "type"));
-  if (TOOL_SPEAKER.test(type)) throw new Problem(`${what} calls a tool`, "tool-calls");
+  if (TOOL_SPEAKER.test(type)) throw new Problem(`${what} calls a tool`, { unsupported: "tool-calls" });
   const text = fieldOf(part, "text") ?? (type === "text" ? fieldOf(part, "value", "content") : undefined);
   if (text === undefined && type !== "")
     throw new Problem(`${what} has a part of the type ${quoted(type)}, not text`);
@@ -101,7 +114,7 @@ function turnOf(message: unknown, index: number): Turn | [] {
   const speaker = textOf(fieldOf(message, "role", "from"), `the role of ${what}`);
   const { tool_calls: calls, function_call: call, weight } = message as Record<string, unknown>;
   if (call || (Array.isArray(calls) && calls.length > 0) || TOOL_SPEAKER.test(speaker))
-    throw new Problem(`${what} calls a tool, or is a tool's reply`, "tool-calls");
+    throw new Problem(`${what} calls a tool, or is a tool's reply`, { unsupported: "tool-calls" });
   const role = SPEAKERS.get(speaker.trim().toLowerCase());
   if (role === undefined) throw new Problem(`${what} has the unsupported role ${quoted(speaker)}`);
   if (weight === 0 && role === "assistant")
@@ -167,7 +180,7 @@ function labelIn(columns: Columns, fields: Fields, combinesLabels: boolean): str
   const value = roleValue(columns, fields, "label");
   const labels = Array.isArray(value) ? value : [value];
   if (labels.length > 1 && !combinesLabels)
-    throw new Problem(`it has ${labels.length} labels`, "several-labels");
+    throw new Problem(`it has ${labels.length} labels`, { unsupported: "several-labels" });
   const names = (labels.length > 0 ? labels : [""]).map((label) => textOf(label, "the label").trim());
   const label = names.sort().join(",");
   if (label.length > MAX_LABEL_LENGTH)

@@ -110,8 +110,8 @@ describe("a table", () => {
   });
 
   it("keeps rare labels, and names their lines", async () => {
-    const { warnings, labels } = await check(file("a.csv", `${clean}x,#N/A\n\ny,#N/A`));
-    assert.match(String(warnings), /"#N\/A" \(lines 27, 29\), "null" \(line 4\)/);
+    const { warnings, labels } = await check(file("a.csv", `${clean}x,odd\n\ny,odd`));
+    assert.match(String(warnings), /"odd" \(lines 27, 29\), "null" \(line 4\)/);
     assert.equal(labels.length, 4);
   });
 

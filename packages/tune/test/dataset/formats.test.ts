@@ -3,30 +3,17 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import { BlobReader, Uint8ArrayWriter, ZipWriter } from "@zip.js/zip.js/lib/zip-core-native.js";
 import { checkData } from "../../src/dataset/check.ts";
 import { openInputs } from "../../src/dataset/inputs.ts";
 import { objectionTo } from "../../src/dataset/objections.ts";
 import { type DataFile, openRecords } from "../../src/dataset/records.ts";
 import { check, file, folder, jsonl, PNG, times } from "./checked.ts";
+import { all, zipOf } from "./tables.ts";
 
 const fixture = (name: string): DataFile =>
   file(name, readFileSync(join(import.meta.dirname, "files", name)));
 const RECORDS = times(12, (n) => ({ text: `Grüße <b>&</b> "${n}"\nend`, label: n % 2 ? "good" : "bad" }));
 const LINES = RECORDS.map((record) => JSON.stringify(record)).join("\n");
-
-async function zipOf(files: Record<string, string | Buffer>): Promise<Uint8Array> {
-  const writer = new ZipWriter(new Uint8ArrayWriter(), { useWebWorkers: false });
-  for (const [path, bytes] of Object.entries(files))
-    await writer.add(path, new BlobReader(new Blob([Buffer.from(bytes)])));
-  return writer.close();
-}
-
-async function all<Item>({ batches }: { batches: AsyncIterable<readonly Item[]> }): Promise<Item[]> {
-  const items = [];
-  for await (const batch of batches) items.push(...batch);
-  return items;
-}
 
 describe("the rows are those of JSONL", () => {
   const sources: Record<string, () => DataFile | Promise<DataFile>> = {
@@ -108,7 +95,7 @@ it("a damaged binary file is refused with its cause", async () => {
 it("a workbook's cells keep their formats, and its other sheets are named", async () => {
   const records = await openRecords(fixture("shared.xlsx"));
   const fields = { ...RECORDS[0], code: "007", day: "2024-02-01", share: "12.5%" };
-  assert.deepEqual((await all(records))[0], { at: 4, fields });
+  assert.partialDeepStrictEqual((await all(records))[0], { at: 4, fields });
   assert.match(String(records.warnings), /Only the sheet "Tickets" is read, and not "Notes"/);
   await assert.rejects(check(fixture("shared.xlsx"), { sheet: "June" }), /no sheet "June"/);
 });
@@ -270,7 +257,7 @@ it("a new file gives the inputs of training, without labels, and keeps its other
     await openInputs(file("b.csv", "id,Body,title\n007,It is dark,Lamp"), manifest.input),
   );
   assert.deepEqual(preview, [{ text: "Lamp\nIt is dark", label: "a" }]);
-  assert.deepEqual(record, {
+  assert.partialDeepStrictEqual(record, {
     at: 2,
     fields: { id: "007", Body: "It is dark", title: "Lamp" },
     input: { text: "Lamp\nIt is dark" },

@@ -1,6 +1,6 @@
 /** Finds a table's header among its first rows, or finds that it has none, and turns rows of cells into records. */
 import { contentOf, isNumber } from "../column-content.ts";
-import { type DataRecord, isBlank, type ReadOptions, type RecordFacts } from "../fields.ts";
+import { type CellFault, type DataRecord, isBlank, type ReadOptions, type RecordFacts } from "../fields.ts";
 import { type BadRow, counted, dataError, quoted } from "../problems.ts";
 import { chosenColumnsOf, columnsUsedBy, findColumn, findLayout, isPosition } from "../roles.ts";
 
@@ -10,11 +10,18 @@ const MAX_NAME_LENGTH = 40;
 export interface Cells {
   readonly at: number;
   readonly cells: readonly string[];
+  /** By column. */
+  readonly faults?: readonly (CellFault | undefined)[] | undefined;
+  readonly isHidden?: boolean;
+  /** Continues a warning that begins with the line's number. */
+  readonly doubt?: string | undefined;
 }
 
 export interface Header {
   /** 0 if the table has none, and its names are then empty. */
   readonly at: number;
+  /** Its last row, if it has several. */
+  readonly end?: number;
   readonly names: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -23,7 +30,7 @@ const widthOf = (cells: readonly string[]): number => cells.findLastIndex((cell)
 
 export const trimmedRows = (records: readonly (Cells | BadRow)[]): Cells[] =>
   records
-    .filter((record): record is Cells => "cells" in record && widthOf(record.cells) > 0)
+    .filter((record): record is Cells => !("problem" in record) && widthOf(record.cells) > 0)
     .map(({ at, cells }) => ({ at, cells: cells.slice(0, widthOf(cells)).map((cell) => cell.trim()) }));
 
 const headerAt = ({ at, cells }: Cells, titles: number): Header => ({
@@ -105,19 +112,24 @@ export function headerByContent(rows: readonly Cells[], width: number, options: 
     : header;
 }
 
-/** `doubtAbout` may find something to warn of in a row. */
+const columnName = (names: readonly string[], at: number, name = names[at] ?? ""): string =>
+  name === "" && !names.includes(String(at + 1))
+    ? String(at + 1)
+    : name !== "" && names.indexOf(name) === at
+      ? name
+      : `${name}(${at + 1})`;
+
+/** `read` takes all rows in order, from the first of the file. Without a separator, they are those of a sheet. */
 export function cellReader(
-  { at: start, names, warnings: first }: Header,
-  format: string,
-  doubtAbout?: (cells: readonly string[]) => string | undefined,
+  { at: start, end = start, names, warnings: first }: Header,
+  { format, separator }: { readonly format: string; readonly separator?: string },
 ): RecordFacts & { read(record: Cells | BadRow): DataRecord | BadRow | [] } {
-  const columns = names.map((name, at) =>
-    name === "" && !names.includes(String(at + 1))
-      ? String(at + 1)
-      : name !== "" && names.indexOf(name) === at
-        ? name
-        : `${name}(${at + 1})`,
-  );
+  const columns = names.map((_, at) => columnName(names, at));
+  const table = {
+    separator,
+    above: [] as (readonly string[])[],
+    header: undefined as Cells["cells"] | undefined,
+  };
   const warnings = [...first];
   const warned = new Set<string>();
   const warnOnce = (at: number, what: string | undefined): void => {
@@ -125,24 +137,36 @@ export function cellReader(
     warned.add(what);
     warnings.push(`Line ${at} ${what}.`);
   };
-  const expected = `${start > 0 ? "the header has" : "most rows have"} ${names.length}`;
+  // A stray separator shifts the cells after it, so a row may be only as wide as the first. A sheet has none.
+  const fewest = separator ? names.length : 0;
+  let most = separator ? undefined : Number.POSITIVE_INFINITY;
   return {
     format: start > 0 ? format : `${format} without a header`,
     columns,
     isPositional: start === 0,
+    table,
     warnings,
     read(record) {
-      if (Number(record.at) <= start) return [];
+      const [at, cells = []] = [Number(record.at), record.cells];
+      const width = widthOf(cells);
+      if (at >= start && width > 0) most ??= Math.max(names.length, width > names.length ? 0 : cells.length);
+      if (at < start) table.above.push(cells);
+      if (at === start) table.header = cells;
+      if (at <= start) return [];
       if ("problem" in record) return record;
-      const { at, cells } = record;
-      if (widthOf(cells) === 0) return [];
-      warnOnce(at, doubtAbout?.(cells));
-      if (cells.length < names.length || widthOf(cells) > names.length)
-        return { at, problem: `it has ${counted(cells.length, "cell")}, but ${expected}` };
-      if (names.some((name, column) => cells[column]?.trim() !== name))
-        return { at, fields: Object.fromEntries(columns.map((name, column) => [name, cells[column]])) };
-      warnOnce(at, "repeats the header, and all such lines are ignored");
-      return [];
+      warnOnce(at, record.doubt);
+      if (width > 0 && (cells.length < fewest || width > (most ?? 0))) {
+        const expected = `${start > 0 ? "the header has" : "most rows have"} ${cells.length < fewest ? fewest : most}`;
+        return { at, cells, problem: `it has ${counted(cells.length, "cell")}, but ${expected}` };
+      }
+      while (columns.length < width) columns.push(columnName(names, columns.length));
+      const isHeader = start > 0 && names.every((name, column) => (cells[column] ?? "").trim() === name);
+      if (isHeader && at > end) warnOnce(at, "repeats the header, and all such lines are ignored");
+      const fields = Object.fromEntries(
+        columns.map((name, column) => [name, record.faults?.[column] ?? cells[column] ?? ""]),
+      );
+      if (width === 0 || isHeader || at <= end) return { at, fields, cells, isFiller: true };
+      return record.isHidden ? { at, fields, cells, isHidden: true } : { at, fields, cells };
     },
   };
 }

@@ -1,4 +1,5 @@
 /** Reads JSONL, and JSON documents that hold a list of records. Only one record at a time is parsed. */
+import { contentOf } from "../column-content.ts";
 import {
   type DataRecord,
   type Fields,
@@ -11,11 +12,12 @@ import {
   valueAt,
 } from "../fields.ts";
 import { type BadRow, dataError, quoted } from "../problems.ts";
-import { foldName } from "../roles.ts";
+import { findLayout, foldName } from "../roles.ts";
 import { splitOfPath } from "../splits.ts";
 import { MAX_ROW_LENGTH } from "./lines.ts";
 
 const MAX_KEYS = 500;
+const MAX_KEY_LENGTH = 2_000;
 /** Matches wherever a number might be spelled differently by JavaScript. */
 const UNUSUAL_NUMBER = /:\s*(-?\d+[.eE]|-?\d{16}|-0)/;
 
@@ -64,7 +66,8 @@ export function jsonLinesReader(): LineReader {
     columns,
     warnings: [],
     read(text, line) {
-      if (text === undefined || isBlank(text)) return [];
+      if (text === undefined) return [];
+      if (isBlank(text)) return [{ at: line, fields: {}, isFiller: true }];
       const fields = parseRecord(text);
       return [fields ? collect(fields, line) : badRecord(text, line)];
     },
@@ -105,7 +108,7 @@ function elementSplitter(depth: number): (piece: string | undefined) => Element[
         if (isEscaped) isEscaped = false;
         else if (character === "\\") isEscaped = true;
         else if (character === '"') isInString = false;
-        if (isInString && open.length < depth && lastString.length < 100) lastString += character;
+        if (isInString && open.length < depth && lastString.length < MAX_KEY_LENGTH) lastString += character;
       } else if (character === '"') [isInString, lastString] = [true, ""];
       else if (character === ":" && open.length < depth) key = lastString;
       else if (character === "[" || character === "{") {
@@ -154,20 +157,72 @@ function questionsIn(article: Fields): Fields[] | undefined {
 
 const ENTRY = /^\s*("(?:[^"\\]|\\.)*")\s*:(.*)$/s;
 
-/** Where the records are: in an array, one after another, under their ids, or in the arrays of an outer object. */
-function shapeOf(start: string): "array" | "sequence" | "map" | "lists" {
+const noObjectsError = (): Error =>
+  dataError(
+    "format",
+    "The JSON has no list of objects.",
+    'Give each row an object, as in [{"text": "Hello", "label": "greeting"}].',
+  );
+
+const columnsError = (): Error =>
+  dataError(
+    "format",
+    "The JSON has a whole column under each key, as pandas writes it by default.",
+    'Give each row an object. In pandas: to_json(path, orient="records")',
+  );
+
+/** Where the rows are: in an array, one after another, under their ids, in an outer object's arrays, or under their labels. */
+function shapeOf(start: string): "array" | "sequence" | "map" | "lists" | "labels" {
   if (/^\s*\[/.test(start)) return "array";
-  const firstAt = (depth: number): Element[] =>
-    elementSplitter(depth)(start.slice(0, MAX_ROW_LENGTH)).slice(0, 10);
-  if (firstAt(0).length > 1) return "sequence";
-  const entries = firstAt(1);
+  const elementsAt = (depth: number): Element[] => elementSplitter(depth)(start.slice(0, MAX_ROW_LENGTH));
+  if (elementsAt(0).length > 1) return "sequence";
+  // pandas numbers the rows within each column.
+  if (/^\s*\{\s*"[^"\n]*"\s*:\s*\{\s*"\d+"\s*:\s*[^\s{]/.test(start)) throw columnsError();
+  const entries = elementsAt(1).slice(0, 10);
   const isMap = entries.every(({ text }) => isNested(parseRecord(ENTRY.exec(text)?.[2] ?? "")));
-  return entries.length > 2 && isMap ? "map" : "lists";
+  if (entries.length > 2 && isMap) return "map";
+  const items = elementsAt(2);
+  return items.length > 0 && items.every(({ text }) => !/^\s*[[{]/.test(text)) ? "labels" : "lists";
+}
+
+/** Reads `{"greeting": ["Hello", "Hi"], "thanks": ["Cheers"]}`. */
+function textsUnderLabels(pieces: AsyncIterable<string>): Records {
+  const split = elementSplitter(2);
+  const lists = new Map<string, { length: number; readonly head: unknown[] }>();
+  let count = 0;
+  const toRecord = ({ text, key }: Element): DataRecord | BadRow => {
+    const fields = parseRecord(`{"label":"${key}","text":${text}}`);
+    const list = lists.get(key) ?? { length: 0, head: [] };
+    if (lists.size < MAX_KEYS) lists.set(key, list);
+    if (list.length++ < 100) list.head.push(fields?.text);
+    count++;
+    return fields ? { at: count, fields } : { at: count, problem: `it is not valid JSON: ${quoted(text)}` };
+  };
+  async function* batches(): AsyncGenerator<(DataRecord | BadRow)[]> {
+    for await (const piece of pieces) yield split(piece).map(toRecord);
+    yield split(undefined).map(toRecord);
+    // Lists of one length may be a table's columns, whose names or values then show it.
+    const keys = [...lists.keys()];
+    const areColumns =
+      new Set([...lists.values()].map(({ length }) => length)).size === 1 &&
+      (findLayout(keys, {}) || [...lists.values()].some(({ head }) => contentOf(head).content !== "words"));
+    if (areColumns) throw columnsError();
+    if (keys.length < 2 || keys.every(splitOfPath)) throw noObjectsError();
+  }
+  return {
+    format: "JSON with a list of texts under each label",
+    columns: ["label", "text"],
+    roles: { text: "text", label: "label" },
+    unit: "row",
+    warnings: [],
+    batches: batches(),
+  };
 }
 
 /** `start` is the text's beginning. */
 export function jsonDocumentOf(start: string, pieces: AsyncIterable<string>): Records {
   const shape = shapeOf(start);
+  if (shape === "labels") return textsUnderLabels(pieces);
   const split = elementSplitter({ sequence: 0, array: 1, map: 1, lists: 2 }[shape]);
   const columns: string[] = [];
   const warnings: string[] = [];
@@ -194,12 +249,7 @@ export function jsonDocumentOf(start: string, pieces: AsyncIterable<string>): Re
   async function* batches(): AsyncGenerator<(DataRecord | BadRow)[]> {
     for await (const piece of pieces) yield split(piece).flatMap(toRecord);
     yield split(undefined).flatMap(toRecord);
-    if (columns.length === 0)
-      throw dataError(
-        "format",
-        "The JSON has no list of objects.",
-        'Give each row an object, as in [{"text": "Hello", "label": "greeting"}].',
-      );
+    if (columns.length === 0) throw noObjectsError();
   }
   const isPositional = /^\s*(\{[^[{]*)?\[\s*\[\s*[^\s{]/.test(start);
   return { format: "JSON", columns, isPositional, unit: "row", warnings, batches: batches() };

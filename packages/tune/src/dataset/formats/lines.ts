@@ -2,6 +2,7 @@
 import { msg, onCommandLine } from "@dekuper/protocol";
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "viem";
+import type { TextFacts } from "../fields.ts";
 import { dataError, quoted } from "../problems.ts";
 
 /** The part of a `Blob` that the readers use. */
@@ -16,19 +17,6 @@ export type Bytes = Seekable | ReadableStream<Uint8Array>;
 export const MAX_ROW_LENGTH = 4_000_000;
 const CHUNK_BYTES = 256 * 1024;
 const LINE_END = /\r{0,2}\n|\r/;
-
-const OTHER_FORMATS = [
-  ["\xd0\xcf\x11\xe0", "an old or encrypted Office document", "Save it as XLSX, without a password."],
-  ["ARROW1", "in Arrow format", "Export it as Parquet."],
-  ["\xff\xff\xff\xff", "in Arrow format", "Export it as Parquet."],
-  ["%PDF", "a PDF", "Export it as text."],
-  ["\x28\xb5\x2f\xfd", "compressed with Zstandard", "Unpack it first."],
-  ["\xfd7zXZ", "compressed with xz", "Unpack it first."],
-  ["BZh91AY", "compressed with bzip2", "Unpack it first."],
-  ["7z\xbc\xaf", "a 7z archive", "Unpack it first."],
-  ["Rar!\x1a", "a RAR archive", "Unpack it first."],
-  ["version https://git-lfs", "only a pointer of Git LFS", "Run `git lfs pull` first."],
-] as const;
 
 /** Yields chunks of one size, whatever sizes the source has. Only the last is shorter. */
 export async function* chunksOf(bytes: Bytes, onRead?: (bytes: number) => void): AsyncGenerator<Uint8Array> {
@@ -54,13 +42,7 @@ export async function* chunksOf(bytes: Bytes, onRead?: (bytes: number) => void):
   }
 }
 
-function decoderFor(start: Uint8Array, wanted: string | undefined): InstanceType<typeof TextDecoder> {
-  const signature = String.fromCharCode(...start.subarray(0, 32));
-  const other = OTHER_FORMATS.find(([magic]) => signature.startsWith(magic));
-  if (other !== undefined) throw dataError("format", `The file is ${other[1]}.`, other[2]);
-  if (String.fromCharCode(...start.subarray(257, 263)).match(/^ustar[\0 ]/))
-    throw dataError("format", "The file is a tar archive.", "Unpack it first.");
-  const encoding = wanted ?? getBOMEncoding(start) ?? "utf-8";
+export function decoderFor(encoding: string): InstanceType<typeof TextDecoder> {
   try {
     return new TextDecoder(encoding, { fatal: true });
   } catch {
@@ -72,6 +54,22 @@ function decoderFor(start: Uint8Array, wanted: string | undefined): InstanceType
   }
 }
 
+const encodingOf = (start: Uint8Array, wanted?: string): string => wanted ?? getBOMEncoding(start) ?? "utf-8";
+
+/** `start` is a file's first chunk. */
+export function textFactsOf(start: Uint8Array, wanted: string | undefined): TextFacts {
+  const { encoding } = decoderFor(encodingOf(start, wanted));
+  const [newline = "\n"] = /\r?\n|\r/.exec(new TextDecoder(encoding).decode(start)) ?? [];
+  return { encoding, hasByteOrderMark: getBOMEncoding(start) === encoding, newline };
+}
+
+const nulError = (line: number): Error =>
+  dataError(
+    "encoding",
+    `Line ${line} has a NUL byte, so the file is binary, UTF-32, or UTF-16 without a byte order mark.`,
+    msg`If it is text, save it as UTF-8, or name its encoding.${onCommandLine(" For example: --encoding utf-16le")}`,
+  );
+
 /** Yields the text in pieces, with `\n` for every line ending. Throws `DATA_INVALID`. */
 export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: string): AsyncGenerator<string> {
   let decoder: ReturnType<typeof decoderFor> | undefined;
@@ -79,7 +77,7 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
   let count = 0;
   for await (const chunk of chunks) {
     const isFirst = decoder === undefined;
-    decoder ??= decoderFor(chunk, encoding);
+    decoder ??= decoderFor(encodingOf(chunk, encoding));
     const isLast = chunk.length < CHUNK_BYTES;
     let text = open;
     try {
@@ -87,6 +85,8 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
     } catch {
       // A later chunk may begin in the middle of a character.
       const lossy = new TextDecoder(decoder.encoding).decode(chunk).replace(isFirst ? /^/ : /^\ufffd+/, "");
+      const nul = isFirst ? lossy.slice(0, 1_000).indexOf("\0") : -1;
+      if (nul >= 0) throw nulError(lossy.slice(0, nul).split(LINE_END).length);
       const line = count + (open + lossy.split("\ufffd", 1)[0]).split(LINE_END).length;
       throw dataError(
         "encoding",
@@ -95,12 +95,7 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
       );
     }
     // A NUL further down spoils only its own row.
-    if (isFirst && /^[^\n]*\n?\0/.test(text))
-      throw dataError(
-        "encoding",
-        "Line 1 has a NUL byte, so the file is binary, UTF-32, or UTF-16 without a byte order mark.",
-        msg`Save the file as UTF-8, or name its encoding.${onCommandLine(" For example: --encoding utf-16le")}`,
-      );
+    if (isFirst && /^[^\n]*\n?\0/.test(text)) throw nulError(1);
     // The next chunk may complete a line ending.
     open = (!isLast && /\r+$/.exec(text.slice(-2))?.[0]) || "";
     text = text.slice(0, text.length - open.length);
@@ -128,5 +123,5 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<st
       );
     yield lines.map(withoutMark);
   }
-  yield [withoutMark(rest)];
+  if (rest !== "") yield [withoutMark(rest)];
 }

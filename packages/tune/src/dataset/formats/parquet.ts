@@ -1,14 +1,21 @@
 /** Reads Parquet, one row group at a time. */
 import { isDekuperError } from "@dekuper/protocol";
-import { type FileMetaData, parquetMetadataAsync, parquetReadObjects, parquetSchema } from "hyparquet";
-import { type DataRecord, fieldOf, numberAsWritten, type Records, valueAt } from "../fields.ts";
-import { dataError, excerpt } from "../problems.ts";
+import {
+  type ColumnData,
+  type FileMetaData,
+  parquetMetadataAsync,
+  parquetRead,
+  parquetSchema,
+} from "hyparquet";
+import { type DataRecord, fieldOf, type Records, valueAt } from "../fields.ts";
+import { counted, dataError, excerpt } from "../problems.ts";
 import type { Seekable } from "./lines.ts";
+import { type Convert, converterOf, durationConvertersOf, withBareIntegers } from "./parquet-values.ts";
 
-/** A row group is decoded as a whole. */
+/** A row group is decoded as a whole. A dictionary makes any number of values small, so they are counted too. */
 const MAX_GROUP_MIB = 1_024;
+const MAX_GROUP_VALUES = 50_000_000;
 const BATCH_ROWS = 1_000;
-const UTF_8 = new TextDecoder("utf-8", { fatal: true });
 
 function damaged(cause: unknown): never {
   // These report that the file has changed.
@@ -32,20 +39,34 @@ function labelNamesOf({ key_value_metadata: entries = [] }: FileMetaData): Map<s
   }
 }
 
-function asJson(value: unknown): unknown {
-  if (typeof value === "bigint") return numberAsWritten(String(value));
-  if (typeof value === "number") return Number.isFinite(value) ? value : null;
-  if (typeof value !== "object" || value === null) return value ?? null;
-  if (value instanceof Date) return value.toJSON()?.replace("T00:00:00.000Z", "");
-  if (Array.isArray(value)) return value.map(asJson);
-  if (!(value instanceof Uint8Array))
-    return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, asJson(field)]));
-  try {
-    // Old writers do not mark text as such.
-    return UTF_8.decode(value);
-  } catch {
-    return value;
+function requireSmallGroups({ row_groups: groups }: FileMetaData): void {
+  for (const { total_byte_size: size, columns } of groups) {
+    const values = columns.reduce((sum, column) => sum + Number(column.meta_data?.num_values ?? 0), 0);
+    if (size <= MAX_GROUP_MIB * 2 ** 20 && values <= MAX_GROUP_VALUES) continue;
+    const limit = values > MAX_GROUP_VALUES ? counted(MAX_GROUP_VALUES, "value") : `${MAX_GROUP_MIB} MiB`;
+    throw dataError(
+      "format",
+      `The Parquet file has a row group of more than ${limit}.`,
+      "Write it again with a smaller row_group_size, or as JSONL.",
+    );
   }
+}
+
+function convertersOf(metadata: FileMetaData): (readonly [string, Convert])[] {
+  const [labelNames, durations] = [labelNamesOf(metadata), durationConvertersOf(metadata)];
+  return parquetSchema(metadata).children.map((column, at) => {
+    const { name } = column.element;
+    const [convert, names] = [durations.get(at) ?? converterOf(column), labelNames.get(name)];
+    if (names === undefined) return [name, convert];
+    // -1 marks a row without a label.
+    const named: Convert = (value) =>
+      Array.isArray(value) ? value.map(named) : typeof value === "number" ? (names[value] ?? null) : value;
+    return [name, (value) => named(convert(value))];
+  });
+}
+
+function* valuesIn(pages: readonly ColumnData[]): Generator<unknown> {
+  for (const { columnData } of pages) yield* columnData;
 }
 
 export async function openParquet(blob: Seekable): Promise<Records> {
@@ -53,38 +74,33 @@ export async function openParquet(blob: Seekable): Promise<Records> {
     byteLength: blob.size,
     slice: (start: number, end?: number) => blob.slice(start, end).arrayBuffer(),
   };
-  const metadata = await parquetMetadataAsync(file).catch(damaged);
-  const groups = metadata.row_groups;
-  if (groups.some(({ total_byte_size: size }) => size > MAX_GROUP_MIB * 2 ** 20))
-    throw dataError(
-      "format",
-      `The Parquet file has a row group of more than ${MAX_GROUP_MIB} MiB.`,
-      "Write it again with a smaller row_group_size, or as JSONL.",
-    );
+  const stored = await parquetMetadataAsync(file).catch(damaged);
+  requireSmallGroups(stored);
+  const groups = stored.row_groups;
   const codecs = groups.flatMap(({ columns }) => columns.map((column) => column.meta_data?.codec));
   const isBuiltIn = codecs.every((codec) => codec === "SNAPPY" || codec === "UNCOMPRESSED");
   const compressors = isBuiltIn ? {} : (await import("hyparquet-compressors")).compressors;
-  const labelNames = labelNamesOf(metadata);
-  const toRecord = (row: object, at: number): DataRecord => {
-    const fields = asJson(row) as Record<string, unknown>;
-    for (const [column, names] of labelNames) {
-      // -1 marks a row without a label.
-      const named = (value: unknown): unknown => (typeof value === "number" ? (names[value] ?? null) : value);
-      const value = fields[column];
-      if (value !== undefined) fields[column] = Array.isArray(value) ? value.map(named) : named(value);
-    }
-    return { at, fields };
-  };
+  const converters = convertersOf(stored);
+  const metadata = { ...stored, schema: withBareIntegers(stored.schema) };
   async function* batches(): AsyncGenerator<DataRecord[]> {
-    let count = 0;
+    let at = 0;
     for (const { num_rows: length } of groups) {
-      const range = { rowStart: count, rowEnd: count + Number(length) };
-      const rows = await parquetReadObjects({ file, metadata, compressors, utf8: false, ...range }).catch(
-        damaged,
-      );
-      while (rows.length > 0) yield rows.splice(0, BATCH_ROWS).map((row) => toRecord(row, ++count));
+      // The group stays in columns, which take a fraction of the memory of its rows.
+      const pages: ColumnData[] = [];
+      const range = { rowStart: at, rowEnd: at + Number(length) };
+      const onChunk = (page: ColumnData): void => void pages.push(page);
+      await parquetRead({ file, metadata, compressors, utf8: false, onChunk, ...range }).catch(damaged);
+      const columns = converters.map(([name, convert]) => {
+        const values = valuesIn(pages.filter(({ columnName }) => columnName === name));
+        return () => [name, convert(values.next().value)] as const;
+      });
+      while (at < range.rowEnd)
+        yield Array.from({ length: Math.min(BATCH_ROWS, range.rowEnd - at) }, () => ({
+          at: ++at,
+          fields: Object.fromEntries(columns.map((next) => next())),
+        }));
     }
   }
-  const columns = parquetSchema(metadata).children.map(({ element }) => element.name);
+  const columns = converters.map(([name]) => name);
   return { format: "Parquet", columns, unit: "row", warnings: [], batches: batches() };
 }

@@ -18,7 +18,8 @@ export const lineReader = (warnings: readonly string[] = []): LineReader => ({
   ...TEXT,
   format: "text, a row on each line",
   warnings,
-  read: (text, at) => (text === undefined || isBlank(text) ? [] : [{ at, fields: { text } }]),
+  read: (text, at) =>
+    text === undefined ? [] : [{ at, fields: { text }, ...(isBlank(text) && { isFiller: true }) }],
 });
 
 /** Whether lines belong together: empty lines divide them into paragraphs, or they are wrapped in mid-sentence. */
@@ -112,7 +113,8 @@ export function labelledLineReader(head: readonly string[]): LineReader | undefi
             `A part of each line repeats, such as ${quoted(String(divide(lines[0] ?? "")?.label))}, so it is taken for a label.`,
           ],
     read(line, at) {
-      if (line === undefined || isBlank(line)) return [];
+      if (line === undefined) return [];
+      if (isBlank(line)) return [{ at, fields: { label: "", text: "" }, isFiller: true }];
       const parts = divide(line);
       return [
         parts ? { at, fields: { label: parts.label, text: parts.text } } : { at, problem: "it has no label" },

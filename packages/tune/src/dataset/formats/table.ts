@@ -11,9 +11,24 @@ const SEPARATORS = Object.keys(FORMATS) as Separator[];
 /** The rows that decide on the separator. */
 const FIRST_ROWS = 31;
 
-/** Returns a function that takes each line, then `undefined`, and gives the records that are complete. */
-function recordSplitter(delimiter: Separator): (text: string | undefined) => (Cells | BadRow)[] {
+const JOINS = "has a quotation mark that joins several lines";
+
+/** Quotes that are valid, but may not mean what their writer meant. */
+function doubtAbout(cells: readonly string[], separator: Separator, lines: number): string | undefined {
+  if (separator === "\t" && lines > 1)
+    return `${JOINS} into one row, as later lines may too. If such marks are only text, save the file as CSV`;
+  return cells.some((cell) => cell.startsWith(' "'))
+    ? "has a space before a quotation mark, which makes the mark part of the cell"
+    : undefined;
+}
+
+/**
+ * Returns a function that takes each line, then `undefined`, and gives the records that are complete. Many writers of TSV
+ * never quote, so there a cell may simply begin with a quotation mark, which must not join lines that have all `width` cells.
+ */
+function recordSplitter(delimiter: Separator, width = 1): (text: string | undefined) => (Cells | BadRow)[] {
   const parser = new Papa.Parser({ delimiter, newline: "\n" });
+  const isWholeRow = (line: string): boolean => line === "" || line.split("\t").length === width;
   let open: string[] = [];
   let length = 0;
   let at = 1;
@@ -21,6 +36,7 @@ function recordSplitter(delimiter: Separator): (text: string | undefined) => (Ce
     const records: (Cells | BadRow)[] = [];
     for (const stack = [next]; stack.length > 0; ) {
       const text = stack.pop();
+      let doubt: string | undefined;
       if (text === undefined && open.length === 0) break;
       if (text === undefined || length > MAX_ROW_LENGTH) stack.push(text);
       else {
@@ -28,30 +44,31 @@ function recordSplitter(delimiter: Separator): (text: string | undefined) => (Ce
         if (open.push(text) > 1 && !text.replaceAll('""', "").includes('"')) continue;
         const { data, errors }: Papa.ParseResult<string[]> = parser.parse(`${open.join("\n")}\n`, 0, false);
         if (errors[0]?.code === "MissingQuotes") continue;
-        if (errors.length === 0) {
-          records.push({ at, cells: data[0] ?? [] });
+        if (
+          errors.length === 0 &&
+          delimiter === "\t" &&
+          width > 1 &&
+          open.length > 1 &&
+          open.every(isWholeRow)
+        )
+          doubt = `${JOINS}, but each of them is a whole row, so the mark is read as text`;
+        else if (errors.length === 0) {
+          const [cells = []] = data;
+          records.push({ at, cells, doubt: doubtAbout(cells, delimiter, open.length) });
           [at, open, length] = [at + open.length, [], 0];
           continue;
         }
       }
       const [first = "", ...later] = open;
-      // Many writers of TSV never quote, so a cell may simply begin with a quotation mark.
       const problem = "a quoted cell is not closed, or has a quote that is not doubled";
-      records.push(delimiter === "\t" ? { at, cells: first.split("\t") } : { at, problem });
+      records.push(
+        delimiter === "\t" ? { at, cells: first.split("\t"), doubt } : { at, cells: [first], problem },
+      );
       for (const line of later.reverse()) stack.push(line);
       [at, open, length] = [at + 1, [], 0];
     }
     return records;
   };
-}
-
-/** Quotes that are valid, but probably do not mean what their writer meant. */
-function doubtAbout(cells: readonly string[], separator: Separator): string | undefined {
-  if (cells.some((cell) => cell.startsWith(' "')))
-    return "has a space before a quotation mark, which makes the mark part of the cell";
-  if (separator === "\t" && cells.some((cell) => cell.includes("\t") && cell.includes("\n")))
-    return "has a quotation mark that joins several lines with tabs into one row";
-  return undefined;
 }
 
 /** The first lines of a file, divided by one separator. */
@@ -63,21 +80,46 @@ export interface Division {
   readonly fitting: number;
 }
 
+/** Returns the commonest number of cells above 1, and how many rows have it. */
+function commonestWidth(rows: readonly Cells[]): [number, number] {
+  const [[width, { length }] = [1, []]] = [...Map.groupBy(rows, ({ cells }) => cells.length)]
+    .filter(([cells]) => cells > 1)
+    .sort(([, one], [, other]) => other.length - one.length);
+  return [width, length];
+}
+
+/** The separator that the file's name suggests comes first. */
 export function divisionsOf(head: readonly string[], prefersTabs: boolean): Division[] {
   const separators = new Set(prefersTabs ? ["\t" as const, ...SEPARATORS] : SEPARATORS);
   return [...separators].map((separator) => {
-    const rows = trimmedRows([...head, undefined].flatMap(recordSplitter(separator)));
-    const [[width, { length }] = [1, []]] = [
-      ...Map.groupBy(rows.slice(0, FIRST_ROWS), ({ cells }) => cells.length),
-    ]
-      .filter(([cells]) => cells > 1)
-      .sort(([, one], [, other]) => other.length - one.length);
-    return { separator, rows, width, fitting: length };
+    const records = [...head, undefined].flatMap(recordSplitter(separator));
+    const rows = trimmedRows(records);
+    const first = rows.slice(0, FIRST_ROWS);
+    const [width, filled] = commonestWidth(first);
+    // The last cells of a row may be empty.
+    const places = new Set(first.map(({ at }) => at));
+    const [, written] = commonestWidth(
+      records.filter((record): record is Cells => places.has(Number(record.at))),
+    );
+    return { separator, rows, width, fitting: filled > 0 ? Math.max(filled, written) : 0 };
   });
 }
 
+/** For a file of one column. A spreadsheet quotes the cells that have its separator, so that one divides no row. */
+function undividedOf(divisions: readonly Division[]): Division {
+  const dividedBy = ({ rows }: Division): number => rows.filter(({ cells }) => cells.length > 1).length;
+  const [usual, other] = divisions as [Division, Division];
+  return { ...(dividedBy(other) < dividedBy(usual) ? other : usual), width: 1, fitting: 0 };
+}
+
+/** A mark in a few texts is no separator. It must divide the first row, or most rows. */
 export const likeliestDivision = (divisions: readonly Division[]): Division =>
-  divisions.toSorted((one, other) => other.fitting - one.fitting)[0] as Division;
+  divisions
+    .filter(
+      ({ rows, fitting }) =>
+        fitting > Math.min(rows.length, FIRST_ROWS) / 2 || (fitting > 1 && rows[0]?.cells.length !== 1),
+    )
+    .sort((one, other) => other.fitting - one.fitting)[0] ?? undividedOf(divisions);
 
 /** Whether nearly all of the first rows have the same number of cells, and more than one. */
 export const hasColumns = ({ rows, fitting }: Division): boolean =>
@@ -94,7 +136,8 @@ export type TableHeader = Header & { readonly separator: Separator };
 /** Finds the separator and the header together: the first row that names the columns of a layout. */
 export function namedHeaderOf(divisions: readonly Division[], options: ReadOptions): TableHeader | undefined {
   const isWide = hasColumns(likeliestDivision(divisions));
-  return divisions
+  // A header of one cell fits every separator.
+  return [undividedOf(divisions), ...divisions]
     .flatMap(({ rows, separator }) => {
       const header = findHeader(rows, options, isWide);
       return header ? { ...header, separator } : [];
@@ -111,7 +154,7 @@ export const guessedHeaderOf = ({ rows, width, separator }: Division, options: R
 
 export function tableReader(header: TableHeader): LineReader {
   const { separator } = header;
-  const { read, ...facts } = cellReader(header, FORMATS[separator], (cells) => doubtAbout(cells, separator));
-  const split = recordSplitter(separator);
+  const { read, ...facts } = cellReader(header, { format: FORMATS[separator], separator });
+  const split = recordSplitter(separator, header.names.length);
   return { ...facts, read: (text) => split(text).flatMap(read) };
 }

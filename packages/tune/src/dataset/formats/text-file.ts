@@ -4,7 +4,8 @@ import { isBlank, type LineReader, type ReadOptions, type Records } from "../fie
 import { dataError, taggedWordsError } from "../problems.ts";
 import { chosenColumnsOf, findLayout } from "../roles.ts";
 import { jsonDocumentOf, jsonLinesReader, parseRecord } from "./json.ts";
-import { linesOf, MAX_ROW_LENGTH, textOf } from "./lines.ts";
+import { linesOf, MAX_ROW_LENGTH, textFactsOf, textOf } from "./lines.ts";
+import { refuseMarkup, refuseOtherBytes } from "./other-kinds.ts";
 import { peek } from "./peek.ts";
 import {
   hasTaggedWords,
@@ -80,17 +81,22 @@ async function readerFor(name: string, start: string, options: ReadOptions): Pro
   );
 }
 
+/** `firstChunk` is the first of `chunks`. */
 export async function openTextFile(
   name: string,
+  firstChunk: Uint8Array,
   chunks: AsyncIterable<Uint8Array>,
   options: ReadOptions,
 ): Promise<Records> {
+  refuseOtherBytes(firstChunk);
+  const text = textFactsOf(firstChunk, options.encoding);
   const { head, all } = await peek(textOf(chunks, options.encoding), (pieces) => {
-    const text = pieces.join("");
-    return text.length > (text.split("\n", 40).length < 40 ? MAX_ROW_LENGTH : PROSE_HEAD_LENGTH);
+    const read = pieces.join("");
+    return read.length > (read.split("\n", 40).length < 40 ? MAX_ROW_LENGTH : PROSE_HEAD_LENGTH);
   });
   const start = head.join("");
   if (isBlank(start)) throw dataError("too-few-rows", "The file is empty.", "Check its path.");
+  if (!options.format) refuseMarkup(name, start);
   const [first = "", ...later] = start.trimStart().split("\n", 20);
   const isNamedJson = /\.(jsonl?|ndjson)$/i.test(name);
   const isJsonLines = parseRecord(first) && (later.some(parseRecord) || !/\.json$/i.test(name));
@@ -98,14 +104,15 @@ export async function openTextFile(
     /^\s*(\[\s*[{[]\s*["{]|\{\s*"[^"\n]*"\s*:)/.test(start) || (isNamedJson && /^\s*[[{]/.test(start));
   // One damaged line at the top does not make JSONL a document.
   const isDamaged = first.startsWith("{") && later.some((line) => line.startsWith("{") && parseRecord(line));
-  if (!options.format && !isJsonLines && isDocument && !isDamaged) return jsonDocumentOf(start, all);
+  if (!options.format && !isJsonLines && isDocument && !isDamaged)
+    return { ...jsonDocumentOf(start, all), text };
 
   const isJson = !options.format && (isJsonLines || isNamedJson);
   const { read, ...facts } = isJson ? jsonLinesReader() : await readerFor(name, start, options);
   async function* batches(): AsyncGenerator<ReturnType<typeof read>> {
     let line = 0;
-    for await (const lines of linesOf(all)) yield lines.flatMap((text) => read(text, ++line));
+    for await (const lines of linesOf(all)) yield lines.flatMap((own) => read(own, ++line));
     yield read(undefined, line);
   }
-  return { ...facts, batches: batches() };
+  return { ...facts, text, batches: batches() };
 }

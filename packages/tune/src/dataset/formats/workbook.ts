@@ -1,85 +1,24 @@
-/** Reads one sheet of an XLSX workbook as a stream. Each cell becomes the text that Excel shows, without rounding. */
-import { Parser } from "htmlparser2";
-import { format as formatNumber, isDateFormat } from "numfmt";
-import type { ReadOptions, Records } from "../fields.ts";
+/** Opens an XLSX workbook, finds the sheet that is meant, and reads it as a stream. */
+import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
+import { candidateOf, choiceDetails, describeCandidates } from "../candidates.ts";
+import type { DataRecord, ReadOptions, Records } from "../fields.ts";
 import { copyOf } from "../hold-out.ts";
-import { dataError, quoted, quotedList } from "../problems.ts";
+import { type BadRow, dataError, flag, quoted, quotedList } from "../problems.ts";
 import { foldName } from "../roles.ts";
+import { BUILT_IN_FORMATS, numberText } from "./cell-text.ts";
 import { type Cells, cellReader, findHeader, headerByContent, trimmedRows } from "./header.ts";
-import { chunksOf, MAX_ROW_LENGTH, textOf } from "./lines.ts";
 import { peek } from "./peek.ts";
+import { type Book, Sheet } from "./sheet.ts";
+import { isTrue, richText, unescaped, visitAll } from "./xml.ts";
 import type { ZipFile } from "./zip.ts";
 
-const HEAD_ROWS = 500;
 /** Cells refer to a table of all the workbook's texts, which must be in memory. */
 const MAX_TEXTS_MIB = 256;
-const MAX_COLUMNS = 16_384;
-const DAYS_FROM_1900_TO_1904 = 1_462;
-/** The built-in formats for dates and times depend on the reader's country. */
-const BUILT_IN_FORMATS = new Map([
-  ...[9, 10].map((id) => [id, id === 9 ? "0%" : "0.00%"] as const),
-  ...[14, 15, 16, 17].map((id) => [id, "yyyy-mm-dd"] as const),
-  ...[18, 19, 20, 21, 45, 46, 47].map((id) => [id, "hh:mm:ss"] as const),
-  [22, "yyyy-mm-dd hh:mm"],
-]);
 
-type Attributes = Readonly<Record<string, string>>;
-
-interface Visitor {
-  open?(tag: string, attributes: Attributes): void;
-  /** `text` is what the element has after its last child. */
-  close?(tag: string, text: string): void;
-}
-
-/** Yields after each piece of the file. Tags lose their namespaces. */
-async function* visit(file: ZipFile | undefined, { open, close }: Visitor): AsyncGenerator<void> {
-  if (file === undefined) return;
-  const local = (tag: string): string => tag.slice(tag.indexOf(":") + 1);
-  let text = "";
-  const parser = new Parser(
-    {
-      onopentag(tag, attributes) {
-        text = "";
-        open?.(local(tag), attributes);
-      },
-      ontext(more) {
-        text += more;
-      },
-      onclosetag: (tag) => close?.(local(tag), text),
-    },
-    { xmlMode: true },
-  );
-  for await (const piece of textOf(chunksOf(file.stream()))) {
-    parser.write(piece);
-    if (text.length > MAX_ROW_LENGTH)
-      throw dataError("format", "The workbook has a cell that is too long.", "Save it again in Excel.");
-    yield;
-  }
-}
-
-async function visitAll(file: ZipFile | undefined, visitor: Visitor): Promise<void> {
-  for await (const _ of visit(file, visitor));
-}
-
-/** Collects the runs of one rich text. `rPh` holds a pronunciation, which the cell does not show. */
-function richText(): Required<Visitor> & { take(): string } {
-  let [whole, isPhonetic] = ["", false];
-  return {
-    open(tag) {
-      if (tag === "rPh") isPhonetic = true;
-    },
-    close(tag, text) {
-      if (tag === "rPh") isPhonetic = false;
-      if (tag === "t" && !isPhonetic) whole += text;
-    },
-    take() {
-      const text = whole.replace(/_x([\dA-F]{4})_/gi, (_, hex) =>
-        String.fromCharCode(Number.parseInt(hex, 16)),
-      );
-      whole = "";
-      return text.replace(/\r\n?/g, "\n");
-    },
-  };
+interface FilledSheet {
+  readonly name: string;
+  readonly sheet: Sheet;
+  readonly head: readonly Cells[];
 }
 
 async function sharedTextsOf(file: ZipFile | undefined): Promise<string[]> {
@@ -116,118 +55,116 @@ async function numberFormatsOf(file: ZipFile | undefined): Promise<(string | und
   return styles;
 }
 
-/** Dates, percentages and codes such as 007 mean nothing without their format. Other numbers keep Excel's 15 digits. */
-function numberText(value: number, pattern: string | undefined, isFrom1904: boolean): string {
-  const plain = String(Number(value.toPrecision(15)));
-  if (pattern === undefined) return plain;
-  try {
-    if (isDateFormat(pattern))
-      return formatNumber(pattern, value + (isFrom1904 ? DAYS_FROM_1900_TO_1904 : 0));
-    if (pattern.endsWith("%")) return `${Number((100 * value).toPrecision(15))}%`;
-    return /^00/.test(pattern) && Number.isInteger(value) ? formatNumber(pattern, value) : plain;
-  } catch {
-    return plain; // the pattern is not valid
-  }
-}
-
-const columnIndexOf = (reference: string): number =>
-  [...reference.replace(/\d+$/, "")].reduce((index, letter) => 26 * index + letter.charCodeAt(0) - 64, 0) - 1;
-
-async function* rowsOf(
-  sheet: ZipFile | undefined,
-  textIn: (cell: Attributes, value: string) => string,
-): AsyncGenerator<Cells[]> {
-  const rows: Cells[] = [];
-  const rich = richText();
-  let cells: string[] = [];
-  let cell: Attributes = {};
-  let [at, value] = [0, ""];
-  const visitor: Visitor = {
-    open(tag, attributes) {
-      if (tag === "row") [at, cells] = [Number(attributes.r ?? at + 1), []];
-      else if (tag === "c") [cell, value] = [attributes, ""];
-      else rich.open(tag, attributes);
-    },
-    close(tag, text) {
-      if (tag === "v") value = text;
-      else if (tag === "row") rows.push({ at, cells: Array.from(cells, (own) => own ?? "") });
-      else if (tag === "c")
-        cells[Math.min(cell.r ? columnIndexOf(cell.r) : cells.length, MAX_COLUMNS)] =
-          rich.take() || (value && textIn(cell, value));
-      else rich.close(tag, text);
-    },
-  };
-  for await (const _ of visit(sheet, visitor)) yield rows.splice(0);
-}
-
-export async function openWorkbook(files: readonly ZipFile[], options: ReadOptions): Promise<Records> {
-  const fileAt = (path: string): ZipFile | undefined => files.find((file) => file.path === path);
+async function sheetsIn(
+  files: readonly ZipFile[],
+): Promise<{ name: string; sheet: Sheet; isVisible: boolean }[]> {
+  const fileAt = (path = ""): ZipFile | undefined =>
+    files.find((file) => file.path.toLowerCase() === path.toLowerCase());
   const paths = new Map<string | undefined, string>();
   await visitAll(fileAt("xl/_rels/workbook.xml.rels"), {
     open: (_, { Id, Target = "" }) =>
       paths.set(Id, Target.startsWith("/") ? Target.slice(1) : `xl/${Target}`),
   });
-  const sheets: { name: string; file: ZipFile | undefined; isVisible: boolean }[] = [];
-  let isFrom1904 = false;
+  const listed: { name: string; id: string | undefined; isVisible: boolean }[] = [];
+  let [isFrom1904, isUncalculated] = [false, false];
   await visitAll(fileAt("xl/workbook.xml"), {
     open(tag, attributes) {
-      const { name = "", state = "visible", date1904 } = attributes;
+      const { name = "", state = "visible", date1904, fullCalcOnLoad } = attributes;
       const id = Object.entries(attributes).find(([key]) => key.endsWith(":id"))?.[1];
-      if (tag === "workbookPr") isFrom1904 = date1904 === "1" || date1904 === "true";
-      if (tag === "sheet")
-        sheets.push({ name, file: fileAt(paths.get(id) ?? ""), isVisible: state === "visible" });
+      if (tag === "workbookPr") isFrom1904 ||= isTrue(date1904);
+      if (tag === "calcPr") isUncalculated = isTrue(fullCalcOnLoad);
+      if (tag === "sheet") listed.push({ name, id, isVisible: state === "visible" });
     },
   });
-  const texts = await sharedTextsOf(files.find(({ path }) => /^xl\/sharedStrings\.xml$/i.test(path)));
+  const texts = await sharedTextsOf(fileAt("xl/sharedStrings.xml"));
   const patterns = await numberFormatsOf(fileAt("xl/styles.xml"));
-  const textIn = ({ t: type = "n", s: style }: Attributes, value: string): string => {
-    if (type === "s") return texts[Number(value)] ?? "";
-    if (type === "b") return value === "1" ? "TRUE" : "FALSE";
-    return type === "n" ? numberText(Number(value), patterns[Number(style ?? 0)], isFrom1904) : value;
+  const book: Book = {
+    isUncalculated,
+    textIn({ t: type = "n", s: style }, value) {
+      if (type === "s") return texts[Number(value)] ?? "";
+      if (type === "b") return isTrue(value) ? "TRUE" : "FALSE";
+      if (type !== "n") return unescaped(value);
+      return numberText(Number(value), patterns[Number(style ?? 0)], isFrom1904);
+    },
   };
+  return listed.map(({ id, ...facts }) => ({ ...facts, sheet: new Sheet(fileAt(paths.get(id)), book) }));
+}
 
-  const filled = [];
-  for (const sheet of sheets) {
-    if (options.sheet === undefined ? !sheet.isVisible : foldName(sheet.name) !== foldName(options.sheet))
-      continue;
-    const first: Cells[] = [];
-    for await (const rows of rowsOf(sheet.file, textIn)) if (first.push(...trimmedRows(rows)) > 0) break;
-    if (first.length > 0)
-      filled.push({ ...sheet, hasHeader: findHeader(first, options, true) !== undefined });
-  }
-  const sheet = filled.find(({ hasHeader }) => hasHeader) ?? filled[0];
-  if (sheet === undefined)
-    throw dataError(
-      "format",
-      options.sheet === undefined
-        ? "The workbook is empty."
-        : `There is no sheet ${quoted(options.sheet)} with data.`,
-      `Its sheets are ${quotedList(sheets.map(({ name }) => name))}.`,
-    );
-
-  const { head, all } = await peek(
-    rowsOf(sheet.file, textIn),
-    (batches) => batches.flat().length > HEAD_ROWS,
+function sheetError(message: string, sheets: readonly FilledSheet[]): DekuperError {
+  // The first of the widest rows is the header, rather than a title.
+  const candidates = sheets.map(({ name, head }) =>
+    candidateOf(name, head.toSorted((one, other) => other.cells.length - one.cells.length)[0]?.cells ?? []),
   );
-  const first = trimmedRows(head.flat().slice(0, HEAD_ROWS));
+  const lines = describeCandidates(candidates, (name) => flag("sheet", name));
+  return new DekuperError("DATA_INVALID", message, {
+    details: { fault: "sheet", ...choiceDetails({ sheets: candidates }) },
+    hint: msg`Choose a sheet${onCommandLine(`:\n${lines}`, ".")}`,
+  });
+}
+
+const isNamed = (name: string, wanted: string | undefined): boolean =>
+  wanted !== undefined && foldName(name) === foldName(wanted);
+
+function chooseSheet(sheets: readonly FilledSheet[], options: ReadOptions): FilledSheet {
+  if (sheets.length === 0) throw dataError("format", "The workbook is empty.", "Check its path.");
+  const wanted = options.sheet ?? options.preferredSheet;
+  const named =
+    sheets.find(({ name }) => name === wanted) ?? sheets.find(({ name }) => isNamed(name, wanted));
+  if (named) return named;
+  if (options.sheet !== undefined)
+    throw sheetError(`There is no sheet ${quoted(options.sheet)} with data.`, sheets);
+  const [only, ...others] =
+    sheets.length === 1 ? sheets : sheets.filter(({ head }) => findHeader(head, options, true));
+  if (only && others.length === 0) return only;
+  const names = quotedList(sheets.map(({ name }) => name));
+  throw sheetError(`It is unclear which sheet to read. The workbook has ${names}.`, sheets);
+}
+
+export async function openWorkbook(files: readonly ZipFile[], options: ReadOptions): Promise<Records> {
+  const filled: FilledSheet[] = [];
+  for (const { name, sheet, isVisible } of await sheetsIn(files)) {
+    if (!isVisible && !isNamed(name, options.sheet)) continue;
+    for await (const rows of sheet.rows()) {
+      const head = trimmedRows(rows);
+      if (head.length === 0) continue;
+      filled.push({ name, sheet, head });
+      break;
+    }
+  }
+  const { name, sheet } = chooseSheet(filled, options);
+
+  const merges = await sheet.merges();
+  const { head, all } = await peek(
+    sheet.rows(merges),
+    (batches) => trimmedRows(batches.at(-1) ?? []).length > 0,
+  );
+  const first = trimmedRows(head.at(-1) ?? []);
   const widths = first.map(({ cells }) => cells.length).sort((one, other) => one - other);
   const width = widths[widths.length >> 1] ?? 1;
   const header = findHeader(first, options, width > 1) ?? headerByContent(first, width, options);
-  const others = filled.flatMap(({ name }) => (name === sheet.name ? [] : name));
-  const ignored =
-    others.length > 0 ? [`Only the sheet ${quoted(sheet.name)} is read, and not ${quotedList(others)}.`] : [];
-  // A sheet has no separators that could shift a cell, so a column without a name is a column like any other.
-  const names = Array.from({ length: widths.at(-1) ?? 0 }, (_, at) => header.names[at] ?? "");
-  const { read, ...facts } = cellReader(
-    { ...header, names, warnings: [...ignored, ...header.warnings] },
-    "XLSX",
+  // The cells of a header may be merged with those below them.
+  const at = merges.reduce(
+    (end, { top, bottom }) => (top === header.at ? Math.max(end, bottom) : end),
+    header.at,
   );
-  const padded = ({ at, cells }: Cells): Cells => ({
-    at,
-    cells: [...cells, ...names.slice(cells.length).fill("")],
-  });
-  async function* batches(): AsyncGenerator<Exclude<ReturnType<typeof read>, []>[]> {
-    for await (const rows of all) yield rows.map(padded).flatMap(read);
+  const others = filled.flatMap((other) => (other.name === name ? [] : other.name));
+  const ignored =
+    others.length > 0 && options.sheet === undefined
+      ? [`Only the sheet ${quoted(name)} is read, and not ${quotedList(others)}.`]
+      : [];
+  const { read, ...facts } = cellReader(
+    { ...header, end: at, warnings: [...ignored, ...header.warnings] },
+    { format: "XLSX" },
+  );
+  async function* batches(): AsyncGenerator<(DataRecord | BadRow)[]> {
+    for await (const rows of all) yield rows.flatMap(read);
   }
-  return { ...facts, unit: "row", sheets: filled.map(({ name }) => name), batches: batches() };
+  return {
+    ...facts,
+    unit: "row",
+    sheet: name,
+    sheets: filled.map((one) => one.name),
+    hiddenColumns: facts.columns.filter((_, column) => sheet.hiddenColumns.has(column)),
+    batches: batches(),
+  };
 }

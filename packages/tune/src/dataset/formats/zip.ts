@@ -1,10 +1,14 @@
 /** Lists a ZIP archive, and unpacks single files of it as streams. Nothing is written to disk. */
 import { type FileEntry, Reader, ZipReader } from "@zip.js/zip.js/lib/zip-core-native.js";
+import { WESTERN_NAMES } from "../folder-names.ts";
 import { dataError, excerpt } from "../problems.ts";
-import type { Seekable } from "./lines.ts";
+import { decoderFor, type Seekable } from "./lines.ts";
+import { requireUsualRatio } from "./unpacking.ts";
 
 export interface ZipFile {
   readonly path: string;
+  /** Set if the archive does not say how the path is encoded, and nor has the user. */
+  readonly rawPath: Uint8Array | undefined;
   readonly size: number;
   stream(): ReadableStream<Uint8Array>;
 }
@@ -24,7 +28,7 @@ class SliceReader extends Reader<Seekable> {
 }
 
 function damagedError(cause: unknown): Error {
-  const message = `The ZIP archive cannot be read: ${excerpt((cause as Error).message, 80)}.`;
+  const message = `The ZIP archive cannot be read: ${excerpt(cause instanceof Error ? cause.message : String(cause), 80)}.`;
   return dataError("format", message, "Download it again, or unpack it yourself.");
 }
 
@@ -45,22 +49,40 @@ function streamOf(entry: FileEntry): ReadableStream<Uint8Array> {
   return readable;
 }
 
-/** `onRead` is told the packed size of all files that have been opened. */
-export async function listZip(archive: Seekable, onRead?: (bytes: number) => void): Promise<ZipFile[]> {
-  const reader = new ZipReader(new SliceReader(archive), { useWebWorkers: false, checkSignature: true });
+/** `encoding` is that of the names. `onRead` is told the packed size of all files that have been opened. */
+export async function listZip(
+  archive: Seekable,
+  encoding: string | undefined,
+  onRead?: (bytes: number) => void,
+): Promise<ZipFile[]> {
+  // An archive's names are never in UTF-16, though its files may be.
+  const isForNames =
+    encoding === WESTERN_NAMES || (encoding && !/^utf-16/.test(decoderFor(encoding).encoding));
+  const reader = new ZipReader(new SliceReader(archive), {
+    useWebWorkers: false,
+    checkSignature: true,
+    // Dropbox adds an entry called "/". No name is ever used on a disk.
+    filenameValidation: "tolerant",
+    ...(isForNames && { filenameEncoding: encoding }),
+  });
   const entries = await reader.getEntries().catch((cause) => Promise.reject(damagedError(cause)));
+  requireUsualRatio(
+    entries.reduce((sum, { uncompressedSize }) => sum + uncompressedSize, 0),
+    archive.size,
+  );
   let opened = 0;
   return entries.flatMap((entry) => {
     if (entry.directory) return [];
     if (entry.encrypted) throw dataError("format", "The ZIP archive has a password.", "Unpack it first.");
     // Old versions of PowerShell write backslashes.
-    const path = entry.filename.replaceAll("\\", "/").replace(/^\.\//, "");
+    const path = entry.filename.replaceAll("\\", "/").replace(/^\.?\/+/, "");
     const stream = (): ReadableStream<Uint8Array> => {
       onRead?.(Math.min(opened, archive.size));
       opened += entry.compressedSize;
       return streamOf(entry);
     };
-    return { path, size: entry.uncompressedSize, stream };
+    const rawPath = isForNames || entry.filenameUTF8 ? undefined : entry.rawFilename;
+    return { path, rawPath, size: entry.uncompressedSize, stream };
   });
 }
 
