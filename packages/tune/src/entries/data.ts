@@ -1,3 +1,4 @@
+export { type Candidate, type Choices, choicesIn } from "../dataset/candidates.ts";
 export { type CheckedData, checkData, type DataOptions } from "../dataset/check.ts";
 export { exampleOf } from "../dataset/example.ts";
 export { FILE_FORMATS, type FileFormat } from "../dataset/fields.ts";
