@@ -13,9 +13,17 @@ export function requestLock(name: string, options: LockOptions): Promise<Release
   });
 }
 
+/** A list asks for all its runs at once, and gets one query. */
+let heldNames: Promise<Set<string | undefined>> | undefined;
+
 async function holderOf(name: string): Promise<object | undefined> {
-  const { held = [] } = await navigator.locks.query();
-  return held.some((lock) => lock.name === `dekuper.${name}`) ? {} : undefined;
+  if (heldNames === undefined) {
+    heldNames = navigator.locks.query().then(({ held = [] }) => new Set(held.map((lock) => lock.name)));
+    queueMicrotask(() => {
+      heldNames = undefined;
+    });
+  }
+  return (await heldNames).has(`dekuper.${name}`) ? {} : undefined;
 }
 
 /** Locks built on the Web Locks API. They apply across the app's tabs, and are released when their tab closes. */

@@ -45,6 +45,8 @@ export interface RecordStore {
   all(isStrict: boolean): Promise<RunRecord[]>;
   /** Like `all`, but returns summaries without reading each record. If a store lacks this method, `all` is used. */
   heads?(isStrict: boolean): Promise<RecordHead[]>;
+  /** @internal Calls `onChange` with the id of each record that any process saves, until the signal aborts. It may miss some. */
+  watch?(onChange: (id: Hex) => void, signal: AbortSignal): void;
   /** Returns what an earlier release stored about a run that another machine ordered. */
   notesOf?(taskId: Hex): Partial<RunRecord> | undefined;
   /** @internal `load` returns undefined for a missing or unreadable list. Without one, only the chain's history ranks providers. */

@@ -80,8 +80,8 @@ export class PausedSearches {
     }
   }
 
-  /** Polls the watches, and returns the record with the times at which its searches are really due. */
-  apply(record: RunRecord, now: number): RunRecord {
+  /** Polls the watches, and returns the record with the times at which its searches are really due. With `isDue`, the launch is due now. */
+  apply(record: RunRecord, now: number, isDue = false): RunRecord {
     const retries = { ...record.retries };
     const isOver = record.end !== undefined || stopRequestOf(record) !== undefined;
     for (const key of this.#tickets.keys()) if (isOver || retries[key]?.againAt === undefined) this.end(key);
@@ -96,6 +96,7 @@ export class PausedSearches {
       if (retry?.againAt === undefined || now >= latest) this.#paused.delete(key);
       else retries[key] = { ...retry, againAt: isTurn || watch.poll(now) ? now : latest };
     }
+    if (isDue && retries.hire?.againAt !== undefined) retries.hire = { ...retries.hire, againAt: now };
     return { ...record, retries };
   }
 }

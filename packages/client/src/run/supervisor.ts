@@ -21,12 +21,15 @@ import { diskFullWarning, stopWithoutRecording } from "./full-disk.ts";
 import { HealthReporter } from "./health/health-reporter.ts";
 import { withStepCondition } from "./health/run-conditions.ts";
 import type { Delivery, ReleaseLock } from "./host.ts";
+import { lineOf, type Place } from "./line/line.ts";
+import { onlyWaits } from "./line/shape.ts";
 import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
 import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
 import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { PausedSearches } from "./paused-searches.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
+import { leaveRecordedQueues, placeIn } from "./queue-place.ts";
 import {
   isOpenRequest,
   isOwnOpenStop,
@@ -45,7 +48,6 @@ import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
-import { awaitTrialSlot } from "./trial-limit.ts";
 import { waitingActivity } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
@@ -79,8 +81,8 @@ export class Supervisor {
   readonly #searches = new PausedSearches();
   #submitted: SubmittedTask | undefined;
   #lock: ReleaseLock | undefined;
-  /** The lock that makes a sweep's trials launch in turn, because a node prepares only a few orders per account at a time. */
-  #turn: ReleaseLock | undefined;
+  /** Set while this supervisor drives a run that waits for its first provider. */
+  #place: Place | undefined;
   #lastError: unknown;
 
   constructor(account: Account, id: Hex, options: SupervisorOptions) {
@@ -105,8 +107,8 @@ export class Supervisor {
   async release(): Promise<void> {
     await this.#observer.close();
     await Promise.all([this.#health.close(), this.#searches.settled()]);
-    for (const release of [this.#turn, this.#lock]) release?.();
-    this.#turn = undefined;
+    this.#leaveLine();
+    this.#lock?.();
     this.#lock = undefined;
   }
 
@@ -116,7 +118,9 @@ export class Supervisor {
       step.kind === "done" ||
       (step.kind === "wait" &&
         (runOf(record) === undefined ? record.terms?.waits === true : !record.pending));
-    return this.#drive((record, now) => this.#plan(record, now), isReached, signal);
+    const plan = async (record: RunRecord, now: number): Promise<Step> =>
+      this.#standInLine(record)?.isAwake === false ? { kind: "wait" } : this.#plan(record, now);
+    return this.#drive(plan, isReached, signal).finally(() => this.#leaveLine());
   }
 
   /** Follows the run until it is closed. If another process supervises it, this one watches and takes over when that exits. */
@@ -125,6 +129,8 @@ export class Supervisor {
     const over = new AbortController();
     let tending: Promise<void> | undefined;
     try {
+      // A failure to claim the run is repeated and reported below.
+      if (await this.claim().catch(() => false)) await this.#awaitTurn(await account.load(this.#id), signal);
       const begin = () => this.claim().then(() => account.check());
       const begun = await this.#health.duties.persist({ type: "chain" }, begin, {
         mayRetry: isRetryable,
@@ -143,13 +149,16 @@ export class Supervisor {
         const isOver = await this.#observer.lookOn(record, signal);
         if (isOver && record.isClosed && !unfinished) return record;
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
+        else if (onlyWaits(record)) await lineOf(account).lookOn(record, signal);
         else await this.#observer.wait(POLL_INTERVAL_MS, signal);
       }
+      await this.#awaitTurn(await account.load(this.#id), signal);
       const adopted = await this.adopt(signal);
       this.#health.takeOver(adopted);
       if (isLead(adopted)) tending = tendGroup(account, adopted, this.#health.duties, over.signal);
       await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
       const plan = async (record: RunRecord, now: number): Promise<Step> => {
+        if (this.#standInLine(record)?.isAwake === false) return { kind: "wait" };
         await this.#observer.supervise(record, signal);
         if (record.end !== undefined) await copying; // the input copy must finish before the run closes
         return this.#plan(record, now);
@@ -242,12 +251,12 @@ export class Supervisor {
       signal.throwIfAborted();
       const record = await this.#account.load(this.#id);
       await this.#observer.tellPhase(record);
-      if (runOf(record) !== undefined || record.end !== undefined) this.#turn = void this.#turn?.();
+      lineOf(this.#account).note(record);
       try {
         const step = await plan(record, this.#account.now());
         if (isReached(record, step)) return record;
         if (step.kind === "wait" && this.#lock) await this.#searches.record(this.#contextFor(record, signal));
-        if (step.kind === "wait") await this.#observer.wait(POLL_INTERVAL_MS, signal);
+        if (step.kind === "wait") await this.#wait(record, signal);
         else await this.#take(step, record, signal);
         isFull &&= step.kind === "wait";
       } catch (error) {
@@ -261,6 +270,43 @@ export class Supervisor {
     }
   }
 
+  /** Returns the run's place in the line, which it keeps for as long as it only waits for its first provider. */
+  #standInLine(record: RunRecord): Place | undefined {
+    if (this.#lock === undefined || !onlyWaits(record)) this.#leaveLine();
+    else this.#place ??= lineOf(this.#account).enter(record);
+    // By its turn, the offers will be stale, and the user may have edited the files.
+    if (this.#place?.isAwake === false) this.#submitted = undefined;
+    return this.#place;
+  }
+
+  #leaveLine(): void {
+    if (this.#place !== undefined) lineOf(this.#account).leave(this.#place);
+    this.#place = undefined;
+  }
+
+  /** Sleeps while earlier runs of the same shape are searching. */
+  async #awaitTurn(record: RunRecord, signal: AbortSignal): Promise<void> {
+    const place = this.#standInLine(record);
+    if (place === undefined || place.isAwake) return;
+    await this.#observer.tellPhase(record);
+    const { hire } = record.retries;
+    // A ticket that nobody renews would hold up its queue for a minute.
+    if (hire !== undefined && placeIn(hire.error) !== undefined) {
+      this.#searches.end("hire");
+      await leaveRecordedQueues(this.#account.access(record.consumer).links, record);
+      await this.#update(({ retries: { hire: _, ...retries }, ...now }) => ({ ...now, retries })).catch(
+        () => undefined, // on a full disk, the record shows the old place until the run's turn
+      );
+    }
+    await place.sleep(signal);
+  }
+
+  #wait(record: RunRecord, signal: AbortSignal): Promise<void> {
+    const place = this.#place;
+    if (place === undefined) return this.#observer.wait(POLL_INTERVAL_MS, signal);
+    return place.isAwake ? place.alarm.sleep(POLL_INTERVAL_MS, signal) : this.#awaitTurn(record, signal);
+  }
+
   async #plan(record: RunRecord, now: number): Promise<Step> {
     const { locks, files } = this.#account.host;
     const taken = new Set<string>();
@@ -271,7 +317,7 @@ export class Supervisor {
     }
     const lead = await leadFactsOf(this.#account, record);
     return planRun(
-      this.#searches.apply(record, now),
+      this.#searches.apply(record, now, this.#place?.isDue),
       { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined, ...lead },
       now,
     );
@@ -288,7 +334,9 @@ export class Supervisor {
     const onSearched = (requests: readonly PendingOffer[]): void => {
       pending = requests;
     };
+    const place = this.#place;
     try {
+      if (place !== undefined) lineOf(this.#account).setBusy(place, true);
       this.#endIfOvertaken(step, record, over, signal);
       if (!(await this.#enter(step, record, releases, signal))) return;
       const ticket = this.#searches.resume(key, step, record, links());
@@ -313,6 +361,7 @@ export class Supervisor {
     } finally {
       over.abort(null);
       for (const release of releases) release();
+      if (place !== undefined) lineOf(this.#account).setBusy(place, false);
     }
   }
 
@@ -325,12 +374,7 @@ export class Supervisor {
   ): Promise<boolean> {
     const account = this.#account;
     const { locks } = account.host;
-    const { sweepId, replica } = record.trial ?? {};
-    if (step.kind === "hire" && sweepId !== undefined && this.#turn === undefined) {
-      await awaitTrialSlot(account, record, signal);
-      // A role that finds no room must not hold up the others.
-      this.#turn = await locks.take(`sweep ${sweepId}${replica ? ` ${replica.role}` : ""}`, { signal });
-    }
+    const { replica } = record.trial ?? {};
     if (replica?.isRequired && (step.kind === "settle" || (step.kind === "hire" && isLead(record))))
       releases.push(await locks.take(launchLockOfGroup(record), { signal }));
     if (step.kind === "deliver") releases.push(await locks.take(`result ${record.id}`, { signal }));
@@ -475,6 +519,7 @@ export class Supervisor {
 
   async #update(change: (record: RunRecord) => RunRecord): Promise<RunRecord> {
     const record = await this.#account.update(this.#id, change);
+    lineOf(this.#account).note(record);
     await this.#observer.tellPhase(record);
     return record;
   }

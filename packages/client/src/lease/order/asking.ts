@@ -76,6 +76,17 @@ export async function askInWaves<Node extends Candidate>(
   while (open.size > 0 && !until.aborted) await Promise.race([Promise.all(open), aborted]);
 }
 
+/** For each client, the nodes that have lately had room or news for a waiting run, the latest last. */
+const promising = new WeakMap<object, readonly Address[]>();
+
+/** Makes the next searches of waiting runs ask a node first, because they ask only a part of a large market. */
+export function noteRoom(links: object, node: Address): void {
+  const others = promisingNodesOf(links).filter((other) => other !== node);
+  promising.set(links, [...others, node].slice(-2 * FIRST_WAVE_SIZE));
+}
+
+export const promisingNodesOf = (links: object): readonly Address[] => promising.get(links) ?? [];
+
 /** Sorts nodes: the cheapest first, with some newcomers among them, and nodes that could not be reached recently last. */
 export function prioritizeCandidates<Node extends Candidate>(
   candidates: readonly Node[],

@@ -20,6 +20,7 @@ import {
   mismatchedProtocolOf,
   plainText,
   type Refusal,
+  type RequestOf,
   refusalMessage,
   refusalWords,
   unsharedPathOf,
@@ -45,6 +46,7 @@ import {
   GraceTimer,
   partition,
   prioritizeCandidates,
+  promisingNodesOf,
 } from "./asking.ts";
 import type { PendingOffer } from "./capacity-watch.ts";
 import { type CheaperGpu, cheaperGpuThan } from "./cheaper-gpu.ts";
@@ -62,6 +64,8 @@ const ENOUGH_OFFERS = 3;
 /** An offer does not count towards those if this share of the work is likely to be lost. */
 const NOTABLE_LOSS = 0.1;
 const RECENT_NODE_COUNT = 3;
+/** For each provider that it needs, a waiting run stops asking once this many nodes are busy, or this many have been asked. */
+const WAITING_LIMITS = { busy: 16, asked: 120 } as const;
 /** How long a node may take to answer, in milliseconds. */
 const REQUEST_TIMEOUT_MS = 12_000;
 
@@ -113,6 +117,8 @@ interface FindOffersOptions {
   readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
   /** @internal The id of the run's ticket, with which nodes that have a queue serve it in its turn. */
   readonly ticket?: Hex | undefined;
+  /** @internal Asks no node. Those whose advertised offers fit the task are returned as busy. */
+  readonly asksNobody?: boolean | undefined;
   /** @internal True if the task starts together with others, and so may have to queue even at nodes that have room. */
   readonly isInGang?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -305,20 +311,24 @@ async function askForOffers(
   const search = new AbortController();
   const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
   const grace = new GraceTimer(() => search.abort());
+  const requestOf = ({ address, workers }: Candidate, size: OfferedSize | undefined): RequestOf<"offer"> => {
+    const volumes = task.project?.idsAt(address);
+    return {
+      envelope: { ...withoutUrlQueries(envelopeOf(withSize(task, size))), workers },
+      ...(volumes?.length && { volumes }),
+      ...(hosts.length > 0 && { hosts }),
+      ...(acceptsInterruption && { acceptsInterruption }),
+      ...(ticket && { ticket }),
+    };
+  };
+  let busy = 0;
   const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
     const { address, provider, offer, paid, workers, sizes, trust } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
     try {
-      const volumes = task.project?.idsAt(address);
       const inTime = AbortSignal.any([until, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
       const ask = async (size: OfferedSize | undefined): Promise<AnswerOf<"offer">> => {
-        const request = {
-          envelope: { ...withoutUrlQueries(envelopeOf(withSize(task, size))), workers },
-          ...(volumes?.length && { volumes }),
-          ...(hosts.length > 0 && { hosts }),
-          ...(acceptsInterruption && { acceptsInterruption }),
-          ...(ticket && { ticket }),
-        };
+        const request = requestOf(candidate, size);
         lastRequests.set(address, { request });
         const answer = await links.ask(address, "offer", request, inTime);
         if (("refused" in answer ? answer.refused : answer).hasQueue)
@@ -354,6 +364,7 @@ async function askForOffers(
         ...(record && { record }),
       } as FoundOffer;
       answers.set(candidate, reason ?? found);
+      if (reason?.isForNow) busy++;
       if (countOffers() >= shape.fewest && !until.aborted) grace.begin();
       return alive;
     } catch (error) {
@@ -373,18 +384,31 @@ async function askForOffers(
       return undefined;
     }
   };
+  const hasAskedEnough = (): boolean =>
+    ticket !== undefined &&
+    !from.isInGang &&
+    (busy >= WAITING_LIMITS.busy * shape.most ||
+      (busy > 0 && answers.size >= WAITING_LIMITS.asked * shape.most));
   // Nodes that could not be reached recently come last.
   const isEnough = (next: Candidate) =>
+    hasAskedEnough() ||
     countOffers(
       (offer) => !isLastResort(offer) && expectedLossOf(offer, task.spec.duration) < NOTABLE_LOSS,
     ) >= (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH_OFFERS);
   // Ask the nodes of recent runs first, because they may have the project's data cached.
   const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT_NODE_COUNT);
+  const first = [...recent, ...(ticket === undefined ? [] : promisingNodesOf(from.links))];
   const order = partition(
     prioritizeCandidates(candidates, links),
-    ({ address }) => recent.includes(address) && !links.isSilent(address),
-  );
-  await askInWaves(order.flat(), { ask: askOne, isEnough, onHint: () => grace.renew(), until });
+    ({ address }) => first.includes(address) && !links.isSilent(address),
+  ).flat();
+  if (from.asksNobody) for (const one of order) answers.set(one, { words: "was not asked", isForNow: true });
+  await askInWaves(from.asksNobody ? [] : order, {
+    ask: askOne,
+    isEnough,
+    onHint: () => grace.renew(),
+    until,
+  });
   grace.end();
   search.abort();
   signal?.throwIfAborted();
@@ -397,6 +421,11 @@ async function askForOffers(
       return last === undefined ? [] : { node, provider, ...last, ...(choice && { choice }) };
     },
   );
+  for (const one of hasAskedEnough() ? order : []) {
+    if (answers.has(one)) continue;
+    const request = requestOf(one, undefined);
+    pending.push({ node: one.address, provider: one.provider, request, ...(choice && { choice }) });
+  }
   const advertised = [...answers].flatMap(([{ offer }, answer]) => (isOffer(answer) && offer) || []);
   const cheaperGpu = cheaperGpuThan(offers[0], resources, advertised);
   return { offers, declined, pending, strangers: chosen.strangers, cheaperGpu };

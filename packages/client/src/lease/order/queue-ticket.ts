@@ -9,6 +9,7 @@ import type { Address, Hex } from "viem";
 import { type Clock, timeoutSignal, unixSecondsOf } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { connectionsFor } from "../../transport/trust-gate.ts";
+import { noteRoom } from "./asking.ts";
 import type { PendingOffer } from "./capacity-watch.ts";
 
 /** Where a run waits. Of several queues, this is the one in which it expects to start. */
@@ -166,6 +167,7 @@ export class QueueTicket {
           isUpgraded = isDekuperError(error, "VERSION_UNSUPPORTED");
         });
       queue.answer = answer && !("refused" in answer) ? answer : undefined;
+      if (queue.answer?.isTurn) noteRoom(this.#links, node);
       queue.isClosed =
         isUpgraded || (answer !== undefined && "refused" in answer && !isPassing(answer.refused));
       queue.asking = undefined;

@@ -1,3 +1,4 @@
+import { mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -19,6 +20,17 @@ export function readRunRecord(folder: string, id: Hex): RunRecord | undefined {
   const path = recordPath(folder, id);
   const stored = readRecord(RUN_RECORD_FORMAT, path);
   return stored && fromStored(stored, path);
+}
+
+function watchRecords(folder: string, onChange: (id: Hex) => void, signal: AbortSignal): void {
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    watch(folder, { signal, persistent: false }, (_, name) => {
+      if (name && /^0x[0-9a-f]{64}\.json$/.test(name)) onChange(name.slice(0, -".json".length) as Hex);
+    }).on("error", () => undefined);
+  } catch {
+    // The system has run out of watches. A watch only brings the news sooner than the next poll.
+  }
 }
 
 /** Stores each run record in `records/ID.json`. `onUnreadable` is called for each record that has to be skipped. */
@@ -52,6 +64,7 @@ export function recordFolder(
         const record = read(id, isStrict);
         return record && headOf(record);
       }),
+    watch: (onChange, signal) => watchRecords(join(folder, "records"), onChange, signal),
     notesOf: (taskId) => new RunFiles(folder, taskId, onUnreadable).notes(),
     outcomes: {
       load: async () => tryReadRecord(OUTCOME_LOG_FORMAT, outcomesPath, onUnreadable),

@@ -1,5 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { findOffers } from "@dekuper/client";
 import {
   type AnswerOf,
@@ -12,6 +13,7 @@ import {
 import type { Address } from "viem";
 import type { MarketNode } from "../../../src/chain/nodes.ts";
 import { type NodeRow, sampleNodes } from "../../../src/chain/nodes.ts";
+import { CapacityWatch, type PendingOffer } from "../../../src/lease/order/capacity-watch.ts";
 import { noProviderError } from "../../../src/lease/order/no-provider.ts";
 import type { ProviderChoice } from "../../../src/model/provider-choice.ts";
 import { describeWait } from "../../../src/run/waiting.ts";
@@ -65,6 +67,69 @@ async function search(
   });
   return { ...found, asked, wanted };
 }
+
+describe("a waiting run on a market of 1,000 busy nodes", () => {
+  /** Returns a client of such a market, in which only the nodes in `free` have a GPU. */
+  function soldOutMarket() {
+    const free = new Set<Address>();
+    const asked: Address[] = [];
+    const nodes = Array.from({ length: 1_000 }, (_, index): MarketNode => {
+      const keys = { publicKey: "0x", owner: address(9_999), isRetired: false } as const;
+      return { address: address(index), seenAt: 1, paid: 1n, ...keys, offer: anOffer({ name: `p${index}` }) };
+    });
+    const heartbeatOf = (node: Address) => ({ heartbeat: { freeGpus: Number(free.has(node)), leases: 1 } });
+    const links = {
+      isSilent: () => false,
+      presence: () => new Map(nodes.map(({ address }) => [address, heartbeatOf(address)])),
+      ask: async (node: Address) => {
+        asked.push(node);
+        return free.has(node) ? offered(5n) : { refused: { reason: "busy" } };
+      },
+    } as never;
+    const market = { nodes: async () => nodes, token: async () => token, network: aNetwork() };
+    const task = { spec: aSpec({ resources: { ...aSpec().resources, gpus: 1 } }) };
+    const search = async () => {
+      let pending: readonly PendingOffer[] = [];
+      const onSearched = (requests: readonly PendingOffer[]): void => {
+        pending = requests;
+      };
+      const { offers } = await findOffers({ market, links, task, ticket: `0x${"1".repeat(64)}`, onSearched });
+      return { offers, watch: new CapacityWatch(links, pending, 0) };
+    };
+    return { free, asked, search };
+  }
+
+  /** Polls each second, and returns when the watch has news. */
+  async function newsAt(watch: CapacityWatch, from: number, until: number): Promise<number | undefined> {
+    for (let now = from; now < until; now++, await setImmediate()) if (watch.poll(now)) return now;
+    return undefined;
+  }
+
+  it("asks 24 nodes in a search, and then 20 a minute", async () => {
+    const { asked, search } = soldOutMarket();
+    const { watch } = await search();
+    equal(asked.length, 24);
+    equal(await newsAt(watch, 0, 120), undefined);
+    asked.length = 0;
+    equal(await newsAt(watch, 120, 240), undefined);
+    equal(asked.length, 40);
+  });
+
+  it("finds the one node whose heartbeat shows a free GPU, although it has never asked it", async () => {
+    const { free, asked, search } = soldOutMarket();
+    const { watch } = await search();
+    await newsAt(watch, 0, 100);
+    equal(asked.includes(address(900)), false);
+    free.add(address(900));
+    equal(await newsAt(watch, 100, 200), 101);
+    asked.length = 0;
+    deepEqual(
+      (await search()).offers.map(({ node }) => node),
+      [address(900)],
+    );
+    equal(asked.length, 24);
+  });
+});
 
 const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, hasImage: false });
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });

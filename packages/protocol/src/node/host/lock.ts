@@ -45,9 +45,6 @@ const MAX_PAUSE_MS = 200;
 /** Returns the living process that holds a lock. */
 export const lockHolder = (path: string): LockHolder | undefined => otherHolderOf(path);
 
-/** Returns the holders of all locks in a folder. */
-export const lockHoldersIn = (folder: string): LockHolder[] => liveClaimsIn(folder, () => true);
-
 /** For each path, this process's callers that hold the lock or wait for it, in order. Only the first one tries. */
 const queues = new Map<string, Set<Turn>>();
 

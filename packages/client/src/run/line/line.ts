@@ -1,0 +1,314 @@
+/**
+ * The line of the runs that one process supervises, and that wait for their first provider.
+ *
+ * Runs of the same shape wait in the order of their submission. Only the first few, the heads, search the market and hold tickets.
+ * The others sleep without a timer, and one loop watches all their records. The line holds nothing that the next process could
+ * not rebuild from those records. See docs/internals/supervisor.md.
+ */
+
+import type { Hex } from "viem";
+import { getOrCreate } from "../../base/cached.ts";
+import { Alarm } from "../../base/clock.ts";
+import type { Account } from "../account.ts";
+import type { RecordStore } from "../host.ts";
+import { placeIn } from "../queue-place.ts";
+import type { RunRecord } from "../record.ts";
+import { isAwaitingRun } from "../waiting.ts";
+import { GroupLimit } from "./group-limit.ts";
+import { RecordWatch } from "./record-watch.ts";
+import { onlyWaits, shapeOf } from "./shape.ts";
+
+/** A node prepares this many orders of one account at a time. */
+export const MAX_HEADS = 4;
+/** Heads that keep failing for reasons of their own let others pass, until this many runs of a shape are awake. */
+export const MAX_AWAKE = 16;
+const TRIES_UNTIL_STUCK = 3;
+
+/** A run's place in the line. */
+export class Place {
+  /** The run's latest record. */
+  record: RunRecord;
+  isHead = false;
+  /** True if the run should try to launch at once, whatever its back-off. */
+  isDue = false;
+  /** True while the run is taking a step. */
+  isBusy = false;
+  /** True from the offer of a machine that is paid for, until the run has tried it. */
+  isCalled = false;
+  readonly alarm: Alarm;
+  readonly lane: Lane;
+  #wake: (() => void) | undefined;
+
+  constructor(record: RunRecord, lane: Lane, alarm: Alarm) {
+    this.record = record;
+    this.lane = lane;
+    this.alarm = alarm;
+  }
+
+  get isAwake(): boolean {
+    return this.isHead || this.isCalled || !onlyWaits(this.record);
+  }
+
+  /** Resolves once the run is awake. Rejects with the signal's reason if it is aborted. */
+  async sleep(signal: AbortSignal): Promise<void> {
+    if (this.isAwake) return;
+    await untilWoken((wake) => {
+      this.#wake = wake;
+    }, signal);
+    this.isDue = true;
+  }
+
+  wake(): void {
+    this.#wake?.();
+    this.alarm.ring();
+  }
+}
+
+/** The runs of one shape. */
+interface Lane {
+  readonly shape: string;
+  /** The oldest first. */
+  readonly places: Place[];
+  readonly awake: Set<Place>;
+}
+
+interface LimitedGroup {
+  readonly limit: GroupLimit;
+  maxParallel: number;
+  /** False until the records of all members have been read. */
+  isKnown: boolean;
+}
+
+/** A run that this process only follows, because another one supervises it. */
+interface Onlooker {
+  readonly record: RunRecord;
+  readonly wake: () => void;
+}
+
+const lines = new WeakMap<RecordStore, WaitingLine>();
+
+/** Returns the line that all of a host's supervisors share. */
+export function lineOf(account: Account): WaitingLine {
+  const line = lines.get(account.host.store) ?? new WaitingLine(account);
+  lines.set(account.host.store, line);
+  return line;
+}
+
+export class WaitingLine {
+  readonly #account: Account;
+  readonly #lanes = new Map<string, Lane>();
+  readonly #places = new Map<Hex, Place>();
+  /** By the id of the group. */
+  readonly #groups = new Map<string, LimitedGroup>();
+  readonly #onlookers = new Map<Hex, Set<Onlooker>>();
+  readonly #watch: RecordWatch;
+
+  constructor(account: Account) {
+    this.#account = account;
+    this.#watch = new RecordWatch(account.host, {
+      ids: () => this.#watchedIds(),
+      look: (id) => this.#look(id),
+    });
+  }
+
+  /** Adds a run that this process supervises. Its supervisor must `note` each change of the record, and `leave`. */
+  enter(record: RunRecord): Place {
+    const shape = shapeOf(record);
+    const lane = getOrCreate(this.#lanes, shape, () => ({ shape, places: [], awake: new Set<Place>() }));
+    const place = new Place(record, lane, new Alarm(this.#account.host.clock));
+    lane.places.splice(lane.places.findLastIndex((other) => inOrder(other, place) <= 0) + 1, 0, place);
+    this.#places.set(record.id, place);
+    const { sweepId, maxParallel } = record.trial ?? {};
+    if (sweepId !== undefined && maxParallel !== undefined) {
+      const group = getOrCreate(this.#groups, sweepId, () => this.#openGroup(sweepId, maxParallel));
+      group.maxParallel = maxParallel;
+      group.limit.note(record);
+    }
+    this.#watch.start();
+    this.#advance(lane, [place]);
+    return place;
+  }
+
+  leave(place: Place): void {
+    const { lane, record } = place;
+    lane.places.splice(lane.places.indexOf(place), 1);
+    const wasAwake = lane.awake.delete(place);
+    this.#places.delete(record.id);
+    if (lane.places.length === 0) this.#lanes.delete(lane.shape);
+    else if (wasAwake) this.#advance(lane);
+    this.#restIfEmpty();
+  }
+
+  /** Takes note of the latest record of any run. */
+  note(record: RunRecord): void {
+    const place = this.#places.get(record.id);
+    const isNews = place !== undefined && record.revision > place.record.revision;
+    if (place !== undefined && record.revision >= place.record.revision) place.record = record;
+    if (place !== undefined && !onlyWaits(place.record)) place.wake();
+    const hasSlot = this.#groups.get(record.trial?.sweepId ?? "")?.limit.note(record);
+    if (hasSlot) for (const lane of this.#lanes.values()) this.#advance(lane);
+    else if (isNews && place.isHead) this.#advance(place.lane);
+  }
+
+  /** Marks the start and the end of a step of the run. */
+  setBusy(place: Place, isBusy: boolean): void {
+    place.isBusy = isBusy;
+    if (isBusy) return;
+    place.isDue = place.isCalled = false;
+    if (!place.isHead) place.lane.awake.delete(place);
+    this.#advance(place.lane);
+  }
+
+  /** Tells whether a run of the same shape as `record` waits, even if its group's limit holds it back. */
+  hasWaiting(record: RunRecord): boolean {
+    const places = this.#lanes.size === 0 ? [] : (this.#lanes.get(shapeOf(record))?.places ?? []);
+    return places.some((place) => place.record.id !== record.id && onlyWaits(place.record));
+  }
+
+  /**
+   * Makes the oldest run of the same shape as `record` that is free to launch, and that `accepts`, take its `hire` step at once.
+   * Returns its id. If that step fails, the run returns to its place.
+   */
+  wakeNext(record: RunRecord, accepts: (waiting: RunRecord) => boolean): Hex | undefined {
+    const lane = this.#lanes.get(shapeOf(record));
+    const isAdmitted = this.#admission();
+    let asked = 0;
+    for (const place of lane?.places ?? []) {
+      if (place.isBusy || place.isCalled || !onlyWaits(place.record)) continue;
+      if (!place.isHead && !isAdmitted(place)) continue;
+      if (asked++ >= MAX_AWAKE) break;
+      if (!accepts(place.record)) continue;
+      place.isCalled = place.isDue = true;
+      place.lane.awake.add(place);
+      place.wake();
+      return place.record.id;
+    }
+    return undefined;
+  }
+
+  /** Sleeps until the record of a run that another process supervises has changed, or that process is gone. */
+  async lookOn(record: RunRecord, signal: AbortSignal): Promise<void> {
+    const own = getOrCreate(this.#onlookers, record.id, () => new Set<Onlooker>());
+    let onlooker: Onlooker | undefined;
+    this.#watch.start();
+    await untilWoken((wake) => {
+      onlooker = { record, wake };
+      own.add(onlooker);
+    }, signal).finally(() => {
+      if (onlooker !== undefined) own.delete(onlooker);
+      if (own.size === 0) this.#onlookers.delete(record.id);
+      this.#restIfEmpty();
+    });
+  }
+
+  /** Wakes the next run of a lane among `candidates`, if its heads leave room for one. */
+  #advance(lane: Lane, candidates: readonly Place[] = lane.places): void {
+    const heads = [...lane.awake].filter(({ isHead }) => isHead).sort(inOrder);
+    // One run is enough to watch a full market, and later ones could only overtake it.
+    for (const later of heads.filter((head) => !head.isBusy && !head.isCalled && isWatching(head)).slice(1)) {
+      later.isHead = false;
+      lane.awake.delete(later);
+    }
+    const active = heads.filter((head) => head.isHead && !isStuck(head));
+    if (active.length >= MAX_HEADS || heads.length >= MAX_AWAKE || !active.every(letsOthersSearch)) return;
+    const isAdmitted = this.#admission();
+    const next = candidates.find((place) => !place.isAwake && isAdmitted(place));
+    if (next === undefined) return;
+    next.isHead = true;
+    lane.awake.add(next);
+    next.wake();
+    if (letsOthersSearch(next) || isStuck(next)) this.#advance(lane);
+  }
+
+  /** Returns a test of whether a run's group lets one more member launch now, and whether that is this run. */
+  #admission(): (place: Place) => boolean {
+    const admitted = new Map<LimitedGroup, Set<Hex>>();
+    const launching = (): Hex[] =>
+      [...this.#lanes.values()].flatMap(({ awake }) => [...awake].map(({ record }) => record.id));
+    return ({ record: { id, trial } }) => {
+      const group = trial?.maxParallel === undefined ? undefined : this.#groups.get(trial.sweepId);
+      if (group === undefined || !group.isKnown) return group === undefined;
+      return getOrCreate(admitted, group, () => group.limit.admitted(group.maxParallel, launching())).has(id);
+    };
+  }
+
+  #openGroup(sweepId: string, maxParallel: number): LimitedGroup {
+    const group = { limit: new GroupLimit(), maxParallel, isKnown: false };
+    this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
+    return group;
+  }
+
+  async #readGroup(sweepId: string, group: LimitedGroup): Promise<void> {
+    for (const record of await this.#account.recent())
+      if (record.trial?.sweepId === sweepId) group.limit.note(record);
+    group.isKnown = true;
+    for (const lane of this.#lanes.values()) this.#advance(lane);
+  }
+
+  #watchedIds(): Hex[] {
+    for (const [sweepId, group] of this.#groups)
+      if (!group.isKnown) this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
+    const holders = [...this.#groups.values()].flatMap(({ limit, maxParallel }) =>
+      limit.holders(maxParallel),
+    );
+    return [...new Set([...holders, ...this.#places.keys(), ...this.#onlookers.keys()])];
+  }
+
+  async #look(id: Hex): Promise<void> {
+    if (this.#groups.size === 0 && !this.#places.has(id) && !this.#onlookers.has(id)) return;
+    const wakeOnlookers = (revision?: number): void => {
+      for (const { record, wake } of this.#onlookers.get(id) ?? []) if (record.revision !== revision) wake();
+    };
+    try {
+      const record = await (this.#onlookers.has(id) ? this.#account.current(id) : this.#account.load(id));
+      this.note(record);
+      if (!this.#onlookers.has(id)) return;
+      wakeOnlookers(record.revision);
+      if (!onlyWaits(record) || (await this.#account.host.locks.supervisorOf(record))) return;
+      // The others have probably lost their supervisor too.
+      for (const own of this.#onlookers.values()) for (const { wake } of own) wake();
+    } catch {
+      wakeOnlookers(); // they report the error, as a sleeping run does when its turn comes
+    }
+  }
+
+  #restIfEmpty(): void {
+    if (this.#places.size === 0) this.#groups.clear();
+    if (this.#places.size + this.#onlookers.size === 0) this.#watch.stop();
+  }
+}
+
+const inOrder = ({ record: one }: Place, { record: other }: Place): number =>
+  one.createdAt - other.createdAt || (one.trial?.number ?? 0) - (other.trial?.number ?? 0);
+
+/** The next run may search once this one has found a provider or a place in a queue, because it can then no longer be overtaken. */
+function letsOthersSearch({ record: { isPreparing, pending, retries } }: Place): boolean {
+  return Boolean(isPreparing ?? pending ?? (retries.hire && placeIn(retries.hire.error)));
+}
+
+/** Tells whether a run keeps failing for another reason than that its providers are busy or its predecessor is running. */
+function isStuck({ record: { retries, isPreparing } }: Place): boolean {
+  const { tries = 0, error } = retries.hire ?? {};
+  return error !== undefined && !isPreparing && tries >= TRIES_UNTIL_STUCK && !isShared(error);
+}
+
+const isShared = (error: RunRecord["retries"][string]["error"]): boolean =>
+  isAwaitingRun(error) || (error.details.busy ?? error.details.wasOvertaken) !== undefined;
+
+/** Tells whether a run has found all providers busy, and waits without a ticket for one to have room. */
+function isWatching(place: Place): boolean {
+  const { error } = place.record.retries.hire ?? {};
+  return !place.isDue && error?.details.busy !== undefined && !letsOthersSearch(place);
+}
+
+/** Waits without a timer until the function that `register` gets is called. Rejects with the signal's reason if it is aborted. */
+async function untilWoken(register: (wake: () => void) => void, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  const woken = Promise.withResolvers<void>();
+  const wake = (): void => woken.resolve();
+  signal.addEventListener("abort", wake);
+  register(wake);
+  await woken.promise;
+  signal.removeEventListener("abort", wake);
+  signal.throwIfAborted();
+}

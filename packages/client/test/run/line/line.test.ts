@@ -1,0 +1,174 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { describe, it, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { DekuperError, type TaskSpec } from "@dekuper/protocol";
+import { type Hex, toHex } from "viem";
+import { storedError } from "../../../src/model/stored-error.ts";
+import type { Account } from "../../../src/run/account.ts";
+import { lineOf, MAX_AWAKE, type Place } from "../../../src/run/line/line.ts";
+import { onlyWaits } from "../../../src/run/line/shape.ts";
+import { newRecord } from "../../../src/run/phase.ts";
+import type { RunRecord } from "../../../src/run/record.ts";
+import { address, aRun, aSpec } from "../../builders.ts";
+import { Scheduler } from "../../simulation/scheduler.ts";
+
+const idOf = (number: number): Hex => toHex(number, { size: 32 });
+
+function aWaitingRun(number: number, spec: Partial<TaskSpec> = {}, maxParallel?: number): RunRecord {
+  return newRecord({
+    id: idOf(number),
+    consumer: address(1),
+    name: `job-${number}`,
+    createdAt: number,
+    terms: { waits: true },
+    task: { spec: aSpec({ name: `job-${number}`, command: ["echo", `${number}`], ...spec }), prepaid: 60 },
+    trial: maxParallel ? { sweepId: "group", sweep: "job", number, values: {}, maxParallel } : undefined,
+  });
+}
+
+function failed(details: DekuperError["details"], tries = 1): Partial<RunRecord> {
+  const error = storedError(new DekuperError("NO_NODE_FITS", "Not now.", { details }));
+  return { isPreparing: undefined, retries: { hire: { tries, againAt: 1, error } } };
+}
+
+const BUSY = failed({ busy: "p: is busy" });
+const QUEUED = failed({ busy: "p: is busy", position: 1, queueNode: address(7) });
+const ENDED: Partial<RunRecord> = { end: { kind: "succeeded", words: "", at: 1 } };
+
+/** A line with the first `held` of these runs in it. The others belong to another process. */
+async function aLine(t: TestContext, runs: readonly RunRecord[], held = runs) {
+  const clock = new Scheduler(0);
+  const records = new Map(runs.map((record) => [record.id, record]));
+  const state = { reads: 0, isSupervised: true };
+  const load = async (id: Hex): Promise<RunRecord | undefined> => {
+    state.reads++;
+    return records.get(id);
+  };
+  const locks = { supervisorOf: async () => (state.isSupervised ? {} : undefined) };
+  const account = { host: { clock, store: {}, locks }, load, current: load, recent: async () => runs };
+  const line = lineOf(account as unknown as Account);
+  const places = new Map(held.map((record) => [record.createdAt, line.enter(record)]));
+  await setImmediate();
+  const store = (number: number, change: Partial<RunRecord>): RunRecord => {
+    const before = records.get(idOf(number)) as RunRecord;
+    const record = { ...before, ...change, revision: before.revision + 1 };
+    records.set(record.id, record);
+    return record;
+  };
+  /** Does what a supervisor does in a step. */
+  const step = (number: number, change: Partial<RunRecord>): void => {
+    const [place, record] = [places.get(number), store(number, change)];
+    if (place) line.setBusy(place, true);
+    line.note(record);
+    if (place) line.setBusy(place, false);
+    if (place && !onlyWaits(record) && places.delete(number)) line.leave(place);
+  };
+  const awake = (): number[] => [...places].flatMap(([number, { isAwake }]) => (isAwake ? number : []));
+  const pass = (seconds: number): Promise<void> => {
+    const until = clock.now() + 1_000 * seconds + 1;
+    // The scheduler discards the timer at which it stops.
+    for (const _ of ["last", "discarded"]) clock.after(until - clock.now(), () => undefined);
+    return clock.run(() => clock.now() >= until);
+  };
+  t.after(() => [...places.values()].map((place: Place) => line.leave(place)));
+  return { line, state, store, step, awake, pass };
+}
+
+const runsUpTo = (count: number, maxParallel?: number): RunRecord[] =>
+  Array.from({ length: count }, (_, at) => aWaitingRun(at + 1, {}, maxParallel));
+
+describe("the line of waiting runs", () => {
+  it("lets one run of each shape watch a full market", async (t) => {
+    const others = [aWaitingRun(11, { network: ["example.org"] }), aWaitingRun(12, { workers: 2 })];
+    const { step, awake } = await aLine(t, [...runsUpTo(10), ...others]);
+    step(1, BUSY);
+    deepEqual(awake(), [1, 11, 12]);
+  });
+
+  it("launches four runs side by side while they find providers, in the order of submission", async (t) => {
+    const [first, ...others] = runsUpTo(10) as [RunRecord];
+    const { step, awake } = await aLine(t, [first, ...others.toReversed()]);
+    for (const number of [1, 2, 3, 4]) step(number, { isPreparing: true });
+    deepEqual(awake().toSorted(), [1, 2, 3, 4]);
+    step(2, { run: aRun() });
+    deepEqual(awake().toSorted(), [1, 3, 4, 5]);
+  });
+
+  it("lets four runs hold tickets", async (t) => {
+    const { step, awake } = await aLine(t, runsUpTo(10));
+    for (const number of [1, 2, 3, 4]) step(number, QUEUED);
+    deepEqual(awake(), [1, 2, 3, 4]);
+  });
+
+  it("sends later runs back to sleep when the market fills up", async (t) => {
+    const { step, awake } = await aLine(t, runsUpTo(10));
+    for (const number of [1, 2]) step(number, { isPreparing: true });
+    for (const number of [3, 2, 1]) step(number, BUSY);
+    deepEqual(awake(), [1]);
+  });
+
+  it("passes a run that keeps failing for its own reasons, but wakes only a few in an outage", async (t) => {
+    const { step, awake } = await aLine(t, runsUpTo(100));
+    step(1, failed({}, 2));
+    deepEqual(awake(), [1]);
+    for (let number = 1; awake().includes(number); number++) step(number, failed({}, 3));
+    equal(awake().length, MAX_AWAKE);
+  });
+
+  it("rereads 25 of 10,000 records a second, and wakes a run that another process has stopped", async (t) => {
+    const { state, store, awake, pass } = await aLine(t, runsUpTo(10_000));
+    store(30, {
+      wishes: [{ id: "s", kind: "stop", now: false, why: { reason: "requested", by: "command" } }],
+    });
+    await pass(4);
+    deepEqual([state.reads, awake()], [100, [1, 30]]);
+  });
+
+  it("gives a paid machine to the oldest run that accepts it, and keeps the place of one that fails there", async (t) => {
+    const runs = runsUpTo(10);
+    const { line, step, awake } = await aLine(t, runs);
+    const ended = aWaitingRun(99);
+    deepEqual([line.hasWaiting(ended), line.hasWaiting(aWaitingRun(99, { workers: 2 }))], [true, false]);
+    step(1, BUSY);
+    const offer = () => line.wakeNext(ended, ({ id }) => id !== idOf(2));
+    deepEqual([offer(), offer(), awake()], [idOf(1), idOf(3), [1, 3]]);
+    step(3, failed({}));
+    deepEqual([awake(), offer()], [[1], idOf(3)]);
+  });
+
+  it("wakes the onlookers of a run that has changed, and all of them once their supervisor is gone", async (t) => {
+    const runs = runsUpTo(100);
+    const { line, state, store, pass } = await aLine(t, runs, []);
+    const woken: number[] = [];
+    for (const run of runs) void line.lookOn(run, t.signal).then(() => woken.push(run.createdAt));
+    store(2, BUSY);
+    await pass(1);
+    deepEqual(woken, [2]);
+    state.isSupervised = false;
+    await pass(1);
+    equal(woken.length, 100);
+  });
+});
+
+describe("a group's limit", () => {
+  it("holds back further members until one has ended, also from a paid machine", async (t) => {
+    const { line, step, awake } = await aLine(t, runsUpTo(5, 2));
+    step(1, { isPreparing: true });
+    step(2, { isPreparing: true });
+    deepEqual(awake(), [1, 2]);
+    for (const number of [1, 2]) step(number, { run: aRun() });
+    deepEqual([awake(), line.wakeNext(aWaitingRun(9), () => true)], [[], undefined]);
+    step(2, ENDED);
+    step(3, { isPreparing: true });
+    deepEqual(awake(), [3]);
+  });
+
+  it("counts the members of another process, and notices their ends", async (t) => {
+    const runs = runsUpTo(4, 2);
+    const { store, awake, pass } = await aLine(t, runs, runs.slice(2));
+    deepEqual(awake(), []);
+    store(1, ENDED);
+    await pass(1);
+    deepEqual(awake(), [3]);
+  });
+});
