@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shutil
 import sys
 import tempfile
 import unittest
@@ -12,7 +13,15 @@ from pathlib import Path
 import torch
 from PIL import Image
 from tiny import CLOSING_TEMPLATE, RECIPES, Task, save_model, tokenizer_of
-from transformers import AutoModelForSequenceClassification, ResNetConfig, ResNetModel, ViTImageProcessor, pipeline
+from transformers import (
+    AutoModelForCausalLM,
+    AutoModelForSequenceClassification,
+    AutoTokenizer,
+    ResNetConfig,
+    ResNetModel,
+    ViTImageProcessor,
+    pipeline,
+)
 
 sys.path.insert(0, str(RECIPES))
 from conversation import IGNORED, ChatFormat, RenderError
@@ -219,6 +228,178 @@ class Chat(Case):
         code, log = task.run()
         self.assertEqual(code, 1)
         self.assertIn("cannot render the rows: System role not supported", log)
+
+
+def edit_model(path, dtype=torch.float32, **factors):
+    """Multiplies the weights whose names contain a keyword."""
+    model = AutoModelForCausalLM.from_pretrained(path)
+    for name, weight in model.named_parameters():
+        weight.data *= next((factor for part, factor in factors.items() if part in name), 1)
+    model.to(dtype).save_pretrained(path)
+
+
+def as_on_an_older_card():
+    sys.modules["precision"].FASTEST = torch.float16
+
+
+class HonestScores(Case):
+    def test_held_out_inputs_are_not_trained_on_also_after_a_resume(self):
+        copies = [{**row, "text": row["text"].upper()} for row in texts(60, 2)[:20]]
+        model = save_model(self.folder / "bert", "bert")
+        rows = copies[:10] + texts(120, 1) + copies[10:]
+        task = Task(self.folder / "task", "text_classifier.py", model, rows, texts(60, 2), LEARNING_RATE="1e-3")
+        self.stop(task, 3)
+        self.finish(task)
+        clean = self.classifier("clean", LEARNING_RATE="1e-3")
+        self.finish(clean)
+        self.assertEqual(task.report, clean.report)
+
+    def test_long_steps_show_their_progress(self):
+        log = self.finish(
+            self.classifier(LEARNING_RATE="1e-3", EPOCHS="1"),
+            before=lambda: setattr(sys.modules["progress"], "EVERY_SECONDS", 0),
+        )
+        for step in ("Counting tokens", "Reading the rows", "Fitting the head", "Scoring the held-out rows"):
+            self.assertRegex(log, rf"(?m)^{step} \(.+\)\.$")
+
+
+class Precision(Case):
+    def test_only_a_model_that_overflows_float16_gets_float32(self):
+        task = self.chat(chats(20, 1), LEARNING_RATE="0.01", EPOCHS="1")
+        self.assertNotIn("overflows", self.finish(task, before=as_on_an_older_card))
+        edit_model(self.folder / "llama", up_proj=1e3, down_proj=1e5)
+        self.assertIn("overflows float16", self.finish(task, before=as_on_an_older_card, DATA_VERSION="2"))
+        self.assertLess(task.report["scores"]["after"]["loss"], 10)
+        code, log, _ = task.export(before=as_on_an_older_card)
+        self.assertEqual((code, "overflows float16" in log), (0, True), log)
+
+    def test_a_classifier_is_tried_too(self):
+        task = self.classifier(LEARNING_RATE="1e-3", EPOCHS="1")
+        model = AutoModelForSequenceClassification.from_pretrained(self.folder / "bert").base_model
+        model.encoder.layer[0].intermediate.dense.weight.data *= 1e6
+        model.save_pretrained(self.folder / "bert")
+        self.assertIn("overflows float16", self.finish(task, before=as_on_an_older_card))
+
+    def test_a_training_without_finite_weights_stops_early_and_fails(self):
+        task = self.chat(chats(40, 1), LEARNING_RATE="1e30", EPOCHS="100")
+        code, log = task.run()
+        self.assertEqual(code, 1)
+        self.assertIn("ended at step 15, because its loss stayed infinite or NaN", log)
+        self.assertFalse((task.folder / "output").exists())
+        self.assertEqual(task.run(EPOCHS="1", VALIDATION_PERCENT="0")[0], 1, "even if it is over before that")
+
+    def test_a_classifier_that_diverges_stops_early_and_delivers_its_head(self):
+        task = self.classifier(LEARNING_RATE="1e30", EPOCHS="100")
+        self.finish(task, processes=2)
+        self.assertEqual((task.report["divergedStep"], task.report["deliveredStep"]), (15, 0))
+        self.assert_loads_with_its_score(task)
+
+
+class EarlierModel(Case):
+    def january(self):
+        task = self.classifier("january", LEARNING_RATE="1e-3")
+        self.finish(task)
+        return task
+
+    def february(self, january, rows, test, labels):
+        task = Task(self.folder / "february", "text_classifier.py", "", rows, test, LEARNING_RATE="1e-4")
+        return task.start_from(january.folder / "output/model", labels=labels)
+
+    def test_a_classifier_starts_with_its_earlier_score_whatever_the_order_of_its_labels(self):
+        january = self.january()
+        february = self.february(january, texts(60, 3), texts(60, 2), list(reversed(LABELS)))
+        self.stop(february, 3)
+        self.finish(february)
+        self.assertEqual(february.report["scores"]["before"], january.report["scores"]["after"])
+        self.assert_loads_with_its_score(february)
+
+    def test_it_learns_a_new_label_and_keeps_one_that_the_rows_lack(self):
+        def new(seed):
+            return [
+                {"text": row["text"].translate(str.maketrans("abcdefghi", "123456789")), "label": "new"}
+                for row in texts(30, seed)
+            ]
+
+        def known(seed):
+            return [row for row in texts(60, seed) if row["label"] != "<b>|z"]
+
+        january = self.january()
+        february = self.february(january, known(3) + new(3), known(2) + new(2), ["new", *LABELS])
+        self.finish(february)
+        scores = february.report["scores"]
+        self.assertGreater(scores["after"]["accuracy"], scores["before"]["accuracy"] + 0.25)
+        absent = [row["text"] for row in texts(60, 2) if row["label"] == "<b>|z"]
+        guesses = pipeline("text-classification", str(february.folder / "output/model"))(absent)
+        self.assertGreater(sum(guess["label"] == "<b>|z" for guess in guesses), len(absent) / 3)
+
+    def test_an_adapter_goes_on_from_its_earlier_loss(self):
+        january = self.chat(chats(40, 1), LEARNING_RATE="0.01")
+        self.finish(january)
+        february = Task(self.folder / "next", "chat.py", january.env["MODEL"], chats(40, 3), chats(6, 2))
+        self.finish(february.start_from(january.folder / "output/model", needs_base=True), LEARNING_RATE="0.003")
+        scores = february.report["scores"]
+        self.assertEqual(scores["before"], january.report["scores"]["after"])
+        self.assertLess(scores["after"]["loss"], scores["before"]["loss"])
+
+    def test_the_result_of_a_local_language_model_stands_alone(self):
+        source = Path(save_model(self.folder / "llama", "llama"))
+        losses = []
+        for name in ("first", "second"):
+            task = Task(self.folder / name, "chat.py", "", chats(40, 1), chats(6, 2), LEARNING_RATE="0.01")
+            self.finish(task.start_from(source))
+            shutil.rmtree(task.folder / "start-model")
+            source = task.folder / "output/model"
+            losses += task.report["scores"].values()
+        self.assertEqual(losses[1], losses[2])
+        code, log, _ = task.export()
+        self.assertEqual(code, 0, log)
+        tokens = torch.tensor([[1, 20, 21]])
+        loaded = pipeline("text-generation", str(source), tokenizer=str(source)).model
+        merged = AutoModelForCausalLM.from_pretrained(task.folder / "output/export")
+        torch.testing.assert_close(loaded(tokens).logits, merged(tokens).logits, atol=1e-4, rtol=0)
+
+
+def with_limit_on_the_loss(limit):
+    def patch():
+        import fidelity
+
+        def agree(tuned, exported, _):
+            return max(abs(new - old) for old, new in zip(tuned.losses, exported.losses)) < limit
+
+        fidelity.scores_agree = agree
+
+    return patch
+
+
+class Export(Case):
+    def tuned(self, template=CLOSING_TEMPLATE, **env):
+        task = self.chat(chats(40, 1), template, LEARNING_RATE="0.01", **env)
+        edit_model(self.folder / "llama", torch.bfloat16)
+        self.finish(task)
+        return task
+
+    def test_more_bits_are_tried_and_an_export_that_still_differs_fails(self):
+        task = self.tuned()
+        code, log, report = task.export(before=with_limit_on_the_loss(2e-5))
+        self.assertEqual((code, report["verdict"]), (0, "same"), log)
+        self.assertRegex(log, "(?s)Trying f16.*Trying f32")
+        self.assertEqual(json.loads((task.folder / "output/export/config.json").read_text())["dtype"], "float32")
+        code, log, report = task.export(before=with_limit_on_the_loss(0))
+        self.assertEqual((code, report["verdict"]), (1, "different"), log)
+        self.assertTrue((task.folder / "output/export/model.safetensors").exists())
+
+    def test_an_adapter_of_four_bits_is_merged_into_the_weights_that_it_was_trained_on(self):
+        code, log, _ = self.tuned(BITS="4").export(before=with_limit_on_the_loss(0.005))
+        self.assertEqual(code, 0, log)
+
+    def test_the_exported_template_never_thinks(self):
+        task = self.tuned(CLOSING_TEMPLATE + "{{ '<think>' if enable_thinking is not false else '' }}")
+        self.assertEqual(task.export()[0], 0)
+        tokenizer = AutoTokenizer.from_pretrained(task.folder / "output/export")
+        for arguments in ({}, {"enable_thinking": True}):
+            turns = conversation("q")["messages"]
+            text = tokenizer.apply_chat_template(turns, tokenize=False, add_generation_prompt=True, **arguments)
+            self.assertEqual(text, "<|user|>q<|end|>\n<|assistant|>")
 
 
 @unittest.skipUnless("RELEASED_RECIPES" in os.environ, "needs the git history")

@@ -1,8 +1,10 @@
 """Tiny random models, and a way to run a recipe's script on them in a second or two."""
 
+import copy
 import json
 import os
 import runpy
+import shutil
 import socket
 import string
 import sys
@@ -60,8 +62,29 @@ class Task:
         self.env = {"MODEL": model, "MODEL_REVISION": "main", "HOME": str(folder), "HF_HUB_OFFLINE": "1"}
         self.env |= {"EPOCHS": "2", "BATCH_SIZE": "8", "MAX_LENGTH": "64", "LORA_RANK": "4", **env}
 
-    def run(self, processes=1, recipes=RECIPES, stop_at=None, **env):
-        """Returns the first exit code and all output. At step `stop_at`, the processes get SIGTERM."""
+    def start_from(self, folder, needs_base=False, labels=None):
+        """Does what the client does for `--model FOLDER`. A classifier goes on with `labels`."""
+        shutil.copytree(folder, self.folder / "start-model", ignore=shutil.ignore_patterns("README.md"))
+        self.env |= {"START_VERSION": "1"} | ({} if needs_base else {"MODEL": "start-model", "MODEL_REVISION": None})
+        if labels:
+            path = self.folder / "data/dataset.json"
+            path.write_text(json.dumps({**json.loads(path.read_text()), "labels": labels, "continuesLabels": True}))
+        return self
+
+    def export(self, **options):
+        """Merges the tuned model in its own folder, and returns the exit code, the output and the report."""
+        if self.env["MODEL_REVISION"] and not (self.folder / "base-model").exists():
+            (self.folder / "base-model").symlink_to(self.env["MODEL"])
+        shutil.copyfile(self.folder / "held-out.jsonl", self.folder / "data/held-out.jsonl")
+        exporting = copy.copy(self)
+        exporting.script = "export.py"
+        env = {"DATA_KIND": "chat", "EXPORT_NAME": "tiny", "EXPORT_FORMAT": "merged", "HELD_OUT_ROWS": "6"}
+        code, log = exporting.run(**env | options)
+        path = self.folder / "output/export.json"
+        return code, log, json.loads(path.read_text()) if path.exists() else None
+
+    def run(self, processes=1, recipes=RECIPES, stop_at=None, before=None, **env):
+        """Returns the first exit code and all output. Each process calls `before`, and gets SIGTERM at `stop_at`."""
         with socket.create_server(("127.0.0.1", 0)) as server:
             port = server.getsockname()[1]
         with tempfile.TemporaryFile("a+") as log:
@@ -70,17 +93,18 @@ class Task:
                 group = {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": processes, "LOCAL_WORLD_SIZE": processes}
                 group |= {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
                 variables = {**self.env, **env, **(group if processes > 1 else {})}
-                pids.append(os.fork() or self._become_script(variables, recipes, stop_at, log))
+                pids.append(os.fork() or self._become_script(variables, recipes, stop_at, before, log))
             codes = [os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) for pid in pids]
             log.seek(0)
             return codes[0], log.read()
 
-    def _become_script(self, variables, recipes, stop_at, log):
+    def _become_script(self, variables, recipes, stop_at, before, log):
         code = 1
         try:
             sys.stdout = sys.stderr = log
             os.chdir(self.folder)
-            os.environ.update({name: str(value) for name, value in variables.items()})
+            tempfile.tempdir = str(self.folder)
+            os.environ.update({name: str(value) for name, value in variables.items() if value is not None})
             sys.path.insert(0, str(recipes))
             for script in Path(recipes).glob("*.py"):
                 sys.modules.pop(script.stem, None)
@@ -90,6 +114,8 @@ class Task:
                 checkpoints.has_signal |= state.global_step + 1 == stop_at
 
             training.Checkpoints.on_step_begin = signal_at_step
+            if before:
+                before()
             runpy.run_path(str(Path(recipes, self.script)))
             code = 0
         except SystemExit as end:

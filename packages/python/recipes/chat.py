@@ -1,55 +1,50 @@
 """Trains a LoRA adapter for a language model: on the answers of conversations, or on all of a plain text."""
 
+from progress import say
+
+say("Loading PyTorch and Transformers.")
+
 import contextlib
 import os
+import shutil
 import warnings
 
 import torch
+from base_model import BITS, load_base, without_adapter
 from conversation import IGNORED, PLAIN_TEMPLATE, TEMPLATE_ARGUMENTS, ChatFormat, RenderError
-from peft import LoraConfig, get_peft_model
-from report import finish, judge
-from training import (
-    BITS,
-    DTYPE,
-    HAS_GPU,
-    MODEL,
-    PROCESS,
-    REVISION,
-    TEST,
-    Rows,
-    max_length_of,
-    measure_lengths,
-    once,
-    train,
-)
-from transformers import (
-    AutoConfig,
-    AutoModelForCausalLM,
-    AutoTokenizer,
-    BitsAndBytesConfig,
-    DataCollatorForSeq2Seq,
-    GenerationConfig,
-)
+from peft import LoraConfig, PeftModel, get_peft_model
+from precision import HAS_GPU
+from report import OUTPUT, finish, judge
+from training import MODEL, PROCESS, REVISION, START, TEST, TRAIN, Rows, max_length_of, measure_lengths, once, train
+from transformers import AutoConfig, AutoTokenizer, DataCollatorForSeq2Seq, GenerationConfig
 from validation import BestWeights, set_aside
 
 TOKENS_AT_ONCE = 2048 if HAS_GPU else 512
 SAMPLES, SAMPLE_TOKENS = (8, 200) if HAS_GPU else (3, 24)
 # Each token of an answer is scored, so few rows give a steady loss.
 MAX_VALIDATION_ROWS = 200
+PROBED_ROWS = 4
+# No later run could download a base model from the user's folder, so the result gets a copy of it.
+OWN_BASE = without_adapter(START) if START and not REVISION else None
+BASE = str(OWN_BASE or MODEL)
+ADAPTER = START if START and (START / "adapter_config.json").exists() else None
 
 
 def stop_tokens() -> list[int]:
     with contextlib.suppress(OSError):  # the model has no generation_config.json
-        ids = GenerationConfig.from_pretrained(MODEL, revision=REVISION).eos_token_id
+        ids = GenerationConfig.from_pretrained(BASE, revision=REVISION).eos_token_id
         return [ids] if isinstance(ids, int) else ids or []
     return []
 
 
 warnings.filterwarnings("ignore", "Could not find a config file")  # PEFT asks the Hub at each save
-tokenizer = AutoTokenizer.from_pretrained(MODEL, revision=REVISION, padding_side="right")
+has_own_tokenizer = ADAPTER and (ADAPTER / "tokenizer_config.json").exists()
+tokenizer = AutoTokenizer.from_pretrained(
+    ADAPTER if has_own_tokenizer else BASE, revision=REVISION, padding_side="right"
+)
 tokenizer.pad_token = tokenizer.pad_token or tokenizer.eos_token
 tokenizer.chat_template = tokenizer.chat_template or PLAIN_TEMPLATE
-max_length = max_length_of(AutoConfig.from_pretrained(MODEL, revision=REVISION), tokenizer)
+max_length = max_length_of(AutoConfig.from_pretrained(BASE, revision=REVISION), tokenizer)
 chat = ChatFormat(tokenizer, max_length, stop_tokens())
 
 
@@ -65,17 +60,16 @@ def count_tokens(rows: list[dict]) -> list[int]:
 # This renders every row, so it comes before the weights are loaded.
 lengths = once("lengths", lambda: measure_lengths(count_tokens, max_length))
 
-four_bits = {"bnb_4bit_quant_type": "nf4", "bnb_4bit_use_double_quant": True, "bnb_4bit_compute_dtype": DTYPE}
-base = AutoModelForCausalLM.from_pretrained(
-    MODEL,
-    revision=REVISION,
-    dtype=DTYPE,
-    device_map={"": PROCESS.device if HAS_GPU else "cpu"} if HAS_GPU or BITS == 4 else None,
-    **({"quantization_config": BitsAndBytesConfig(load_in_4bit=True, **four_bits)} if BITS == 4 else {}),
-)
-rank = int(os.environ["LORA_RANK"])
-lora = LoraConfig(task_type="CAUSAL_LM", r=rank, lora_alpha=2 * rank, target_modules="all-linear")
-model = get_peft_model(base, lora, revision=REVISION)
+probes = [chat.encode(TRAIN[index])["input_ids"] for index in range(min(len(TRAIN), PROBED_ROWS))]
+base = load_base(BASE, PROCESS.device if HAS_GPU else "cpu", probes, REVISION)
+dtype = base.dtype
+if ADAPTER:
+    model = PeftModel.from_pretrained(base, ADAPTER, is_trainable=True, torch_device="cpu")
+else:
+    rank = int(os.environ["LORA_RANK"])
+    lora = LoraConfig(task_type="CAUSAL_LM", r=rank, lora_alpha=2 * rank, target_modules="all-linear")
+    model = get_peft_model(base, lora)
+model.active_peft_config.base_model_name_or_path, model.active_peft_config.revision = (MODEL, REVISION)
 
 
 def collate(rows: list[dict]) -> dict:
@@ -116,26 +110,29 @@ def generate(row: dict) -> str:
 
 def validate(rows: Rows) -> dict:
     model.eval()
-    totals, counts = zip(*rows.map(losses, rows_at_once))
+    totals, counts = zip(*rows.map("Scoring the validation rows", losses, rows_at_once))
     return {"loss": sum(totals) / sum(counts)}
 
 
 def evaluate() -> dict:
     model.eval()
-    totals, counts = zip(*TEST.map(losses, rows_at_once))
+    totals, counts = zip(*TEST.map("Scoring the held-out rows", losses, rows_at_once))
     loss = sum(totals) / sum(counts)
     scores = {"loss": loss, "perplexity": torch.tensor(loss).exp().item()}
-    return {"scores": scores, "losses": totals, "answers": TEST.map(lambda rows: [generate(*rows)], 1, SAMPLES)}
+    answers = TEST.map("Writing sample answers", lambda rows: [generate(*rows)], 1, SAMPLES)
+    return {"scores": scores, "losses": totals, "answers": answers}
 
 
 rows_at_once = max(1, TOKENS_AT_ONCE // lengths["longest"])
 before = once("before", evaluate)
 saves_memory = base.supports_gradient_checkpointing and (HAS_GPU or lengths["longest"] > TOKENS_AT_ONCE)
-best = BestWeights(model, set_aside(MAX_VALIDATION_ROWS), validate, does_start_compete=False)
+best = BestWeights(model, set_aside(MAX_VALIDATION_ROWS), validate, does_start_compete=ADAPTER is not None)
 settings = {"activation_checkpointing": saves_memory, "ddp_find_unused_parameters": False}
-facts = train(model, collate, rows_at_once, best, **settings)
+facts = train(model, dtype, collate, rows_at_once, best, **settings)
 after = evaluate()
 
+if OWN_BASE and PROCESS.is_main_process:
+    shutil.copytree(OWN_BASE, OUTPUT / "model", dirs_exist_ok=True)
 answers = enumerate(zip(before["answers"], after["answers"]))
 finish(
     "text-generation",

@@ -1,5 +1,6 @@
 """Turns rows into a language model's tokens and labels, with the model's own chat template. It needs no weights."""
 
+import json
 import os
 import re
 from collections.abc import Collection
@@ -17,6 +18,12 @@ PLAIN_TEMPLATE = (
     "{{ 'assistant:\n' if add_generation_prompt else '' }}"
 )
 PLACEHOLDER = "\0answer\0"
+
+
+def with_fixed_arguments(template: str) -> str:
+    """Returns a template that renders as in training, whatever arguments a server or its caller passes."""
+    used = [(name, value) for name, value in TEMPLATE_ARGUMENTS.items() if name in template]
+    return "".join(f"{{% set {name} = {json.dumps(value)} %}}" for name, value in used) + template
 
 
 class RenderError(Exception):

@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 from conversation import IGNORED, ChatFormat
+from progress import counted
 from tuned import HAS_GPU, KIND, generate, prompt_of, stop_tokens
 
 MAX_LENGTH = int(os.environ["MAX_LENGTH"])
@@ -78,13 +79,14 @@ def read_cases(tokenizer: Any, positions: int) -> list[Case]:
 
 def try_model(model: Any, tokenizer: Any, cases: list[Case]) -> Trial:
     trial = Trial([prompt_of(tokenizer, case.question) for case in cases], [], [], [])
-    for case in cases:
+    for case in counted("Scoring", cases):
         tokens = torch.tensor([case.prompt + case.answer[:-1]], device=model.device)
         logits = model(input_ids=tokens).logits[0, -len(case.answer) :].float()
         targets = torch.tensor(case.answer, device=logits.device)
         trial.losses += torch.nn.functional.cross_entropy(logits, targets, reduction="none").tolist()
         trial.guesses += logits.argmax(-1).tolist()
-    trial.samples = [generate(model, tokenizer, [ids], SAMPLE_TOKENS)[0][0] for ids in trial.prompts[:SAMPLES]]
+    prompts = counted("Writing sample answers", trial.prompts[:SAMPLES])
+    trial.samples = [generate(model, tokenizer, [ids], SAMPLE_TOKENS)[0][0] for ids in prompts]
     return trial
 
 

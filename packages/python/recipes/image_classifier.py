@@ -1,5 +1,9 @@
 """Trains a model that gives each image a label. A row names the bytes of data/images.bin that hold its file."""
 
+from progress import say
+
+say("Loading PyTorch and Transformers.")
+
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -7,7 +11,7 @@ import torch
 from classifier import fit, load
 from images import DECODING_ERRORS, decode
 from PIL import Image
-from training import MODEL, PROCESS, REVISION, TEST, TRAIN, Rows, once
+from training import PROCESS, REVISION, SOURCE, TEST, TRAIN, Rows, once
 from transformers import AutoImageProcessor, AutoModelForImageClassification, BatchFeature
 
 model = load(AutoModelForImageClassification)
@@ -15,7 +19,7 @@ model = load(AutoModelForImageClassification)
 for layer in model.modules():
     if isinstance(layer, torch.nn.BatchNorm2d):
         layer.register_forward_pre_hook(lambda norm, _: setattr(norm, "training", False))
-processor = AutoImageProcessor.from_pretrained(MODEL, revision=REVISION)
+processor = AutoImageProcessor.from_pretrained(SOURCE, revision=REVISION)
 # SIGTERM would kill a DataLoader's worker processes before the last save, so threads decode the images.
 threads = ThreadPoolExecutor(torch.get_num_threads())
 
@@ -38,7 +42,7 @@ def skip_damaged() -> None:
     """The check before the upload finds incomplete files, but only decoding finds damage inside a complete one."""
 
     def find(rows: Rows) -> list[int]:
-        verdicts = rows.map(lambda batch: list(threads.map(is_damaged, batch)), 256)
+        verdicts = rows.map("Decoding the images", lambda batch: list(threads.map(is_damaged, batch)), 256)
         return [index for index, verdict in enumerate(verdicts) if verdict]
 
     names = []

@@ -1,8 +1,10 @@
 """Fits a classifier's last layer by logistic regression on the features of the frozen model."""
 
+from itertools import count
 from typing import Any
 
 import torch
+from progress import Meter
 from torch.nn.functional import cross_entropy
 
 Examples = tuple[torch.Tensor, torch.Tensor]  # features and label numbers
@@ -26,8 +28,14 @@ def output_layer(model: Any, labels: int) -> torch.nn.Linear | None:
     return found[0] if len(found) == 1 else None
 
 
-def regress(examples: Examples, labels: int, strength: float, has_bias: bool) -> tuple[torch.Tensor, torch.Tensor]:
-    """Returns the weights and biases for the features as they are, although it fits them centred and scaled."""
+def regress(
+    examples: Examples, labels: int, strength: float, has_bias: bool, known: torch.Tensor | None
+) -> tuple[torch.Tensor, torch.Tensor]:
+    """Returns the weights and biases for the features as they are, although it fits them centred and scaled.
+
+    `known` has the logits of an earlier head. The result is then the smallest correction to that head, biases included,
+    so that it keeps the labels that these rows lack.
+    """
     features, targets = examples
     centre = features.mean(0) * has_bias
     scale = (features - centre).square().sum(1).mean().sqrt().clamp(min=1e-12)
@@ -35,11 +43,15 @@ def regress(examples: Examples, labels: int, strength: float, has_bias: bool) ->
     weight = features.new_zeros(labels, features.shape[1], requires_grad=True)
     bias = features.new_zeros(labels, requires_grad=True)
     optimizer = torch.optim.LBFGS([weight, bias], max_iter=100, history_size=10, line_search_fn="strong_wolfe")
+    meter, rounds = Meter("Fitting the head"), count(1)
 
     def loss() -> torch.Tensor:
+        meter.show(f"round {next(rounds)} of up to 125")
         optimizer.zero_grad()
-        penalty = weight.square().sum() / (2 * strength * len(targets))
-        total = cross_entropy(scaled @ weight.T + bias * has_bias, targets) + penalty
+        logits, size = scaled @ weight.T + bias * has_bias, weight.square().sum()
+        if known is not None:
+            logits, size = logits + known, size + bias.square().sum()
+        total = cross_entropy(logits, targets) + size / (2 * strength * len(targets))
         total.backward()
         return total.detach()
 
@@ -53,13 +65,17 @@ def calibrated_loss(logits: torch.Tensor, targets: torch.Tensor) -> float:
     return min(cross_entropy(logits / temperature, targets).item() for temperature in TEMPERATURES)
 
 
-def fit_head(layer: torch.nn.Linear, training: Examples, validation: Examples) -> None:
-    """Sets the layer's weights. The validation rows, if there are any, choose the regularization."""
+def fit_head(layer: torch.nn.Linear, training: Examples, validation: Examples, is_trained: bool) -> None:
+    """Sets the layer's weights, or corrects them if it `is_trained`. The validation rows, if there are any, choose the regularization."""
     device = layer.weight.device
     features, targets = (part.to(device) for part in validation)
     examples = (training[0].to(device), training[1].to(device))
     strengths = STRENGTHS if len(targets) else (USUAL_STRENGTH,)
-    fits = [regress(examples, layer.out_features, strength, layer.bias is not None) for strength in strengths]
+    known = layer(examples[0]).detach() if is_trained else None
+    fits = [regress(examples, layer.out_features, strength, layer.bias is not None, known) for strength in strengths]
+    if is_trained:
+        old_bias = 0 if layer.bias is None else layer.bias.detach()
+        fits = [(weight + layer.weight.detach(), bias + old_bias) for weight, bias in fits]
     if len(targets):
         fits.sort(key=lambda fit: calibrated_loss(features @ fit[0].T + fit[1], targets))
     with torch.no_grad():

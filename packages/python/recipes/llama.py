@@ -4,6 +4,7 @@ import json
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -14,27 +15,42 @@ from typing import Any
 import torch
 from fidelity import SAMPLE_TOKENS, SAMPLES, Case, Trial
 from llama_install import BUILD, PREFIX
+from progress import Meter, counted
 
 THREADS = str(torch.get_num_threads())
 SHOWN_CHARACTERS = 2000
 
 
-def run(doing: str, *command: Any, stdin: str = "") -> str:
-    words = list(map(str, command))
-    done = subprocess.run(words, input=stdin, capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode != 0:
-        raise SystemExit(f"{done.stderr[-SHOWN_CHARACTERS:]}\nError: llama.cpp b{BUILD} could not {doing}.")
-    return done.stdout
+def run(doing: str, *command: Any, writes: Path | None = None) -> None:
+    """Shows the size of the file that the command `writes`, or else its own output."""
+    meter = Meter(f"Writing {writes and writes.name}")
+    with tempfile.TemporaryFile("w+", errors="replace") as log:
+        process = subprocess.Popen(list(map(str, command)), stdout=log if writes else None, stderr=log)
+        while process.poll() is None:
+            if writes and writes.exists():
+                meter.show(f"{writes.stat().st_size / 1e6:,.0f} MB")
+            time.sleep(0.1)
+        if process.returncode != 0:
+            log.seek(0)
+            raise SystemExit(f"{log.read()[-SHOWN_CHARACTERS:]}\nError: llama.cpp b{BUILD} could not {doing}.")
 
 
 def convert(folder: Path, path: Path, name: str, quantization: str) -> None:
-    """The converter writes 8 and 16 bits itself. Smaller types need a second step."""
-    is_direct = quantization in ("q8_0", "f16", "bf16")
+    """The converter writes 8 bits and more itself. Smaller types need a second step."""
+    is_direct = quantization in ("q8_0", "f16", "bf16", "f32")
     first = path if is_direct else folder / "unquantized.gguf"
     options = ["--outfile", first, "--outtype", quantization if is_direct else "auto", "--model-name", name]
-    run("convert this model", sys.executable, PREFIX / "bin/convert_hf_to_gguf.py", folder, *options)
+    run("convert this model", sys.executable, PREFIX / "bin/convert_hf_to_gguf.py", folder, *options, writes=first)
     if not is_direct:
-        run("quantize this model", PREFIX / "bin/llama-quantize", first, path, quantization.upper(), THREADS)
+        run(
+            "quantize this model",
+            PREFIX / "bin/llama-quantize",
+            first,
+            path,
+            quantization.upper(),
+            THREADS,
+            writes=path,
+        )
 
 
 class Server(HTTPConnection):
@@ -63,7 +79,8 @@ class Server(HTTPConnection):
 @contextmanager
 def serving(path: Path, scratch: Path, context: int) -> Iterator[Server]:
     server, log = Server(scratch / "llama.sock"), scratch / "llama.log"
-    options = f"--threads {THREADS} --ctx-size {context} --parallel 1 --cache-ram 0 --reasoning off --offline".split()
+    # Thinking is on, as in Ollama, so that only the file's own template can turn it off.
+    options = f"--threads {THREADS} --ctx-size {context} --parallel 1 --cache-ram 0 --reasoning on --offline".split()
     command = [str(PREFIX / "bin/llama-server"), "--model", str(path), "--host", str(server.path), *options]
     with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:
@@ -82,14 +99,16 @@ def serving(path: Path, scratch: Path, context: int) -> Iterator[Server]:
 
 def try_file(path: Path, scratch: Path, cases: list[Case]) -> Trial:
     """Prompts come from the file's own chat template and tokenizer, as they will for its users."""
-    pairs = json.dumps([[case.prompt, case.answer] for case in cases])
-    losses, guesses = json.loads(run("score the file", sys.executable, "llama_losses.py", path, THREADS, stdin=pairs))
+    pairs = scratch / "scores.json"
+    pairs.write_text(json.dumps([[case.prompt, case.answer] for case in cases]))
+    run("score the file", sys.executable, Path(__file__).with_name("llama_losses.py"), path, THREADS, pairs)
+    losses, guesses = json.loads(pairs.read_bytes())
     trial = Trial([], losses, guesses, [])
     with serving(path, scratch, 2 * max(len(case.prompt) for case in cases) + SAMPLE_TOKENS) as server:
         for case in cases:
             text = case.question.get("text") or server.ask("/apply-template", **case.question)["prompt"]
             trial.prompts.append(server.ask("/tokenize", content=text, add_special=True)["tokens"])
-        for prompt in trial.prompts[:SAMPLES]:
+        for prompt in counted("Writing sample answers", trial.prompts[:SAMPLES]):
             answer = server.ask("/completion", prompt=prompt, n_predict=SAMPLE_TOKENS, temperature=0)
             trial.samples.append(answer["content"])
     return trial

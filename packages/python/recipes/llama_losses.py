@@ -1,16 +1,19 @@
-"""Prints a GGUF file's loss and best guess at each token of some answers. Arguments: the file, and the threads.
+"""Finds a GGUF file's loss and best guess at each token of some answers. Arguments: the file, threads, a JSON file.
 
 llama.cpp's server gives no probabilities for a given text, so this calls its library. It is a process of its own,
-because torch brings other versions of the libraries that llama.cpp needs. Reads `[prompt, answer]` pairs as JSON.
+because torch brings other versions of the libraries that llama.cpp needs. The JSON file has `[prompt, answer]`
+pairs, which the result replaces.
 """
 
 import ctypes
 import json
 import sys
 from ctypes import POINTER, c_bool, c_char_p, c_float, c_int8, c_int32, c_void_p
+from pathlib import Path
 from typing import Any
 
 from llama_install import PREFIX
+from progress import counted
 
 library = ctypes.CDLL(str(PREFIX / "lib/libllama.so"))
 BATCH = 256
@@ -46,7 +49,7 @@ def call(name: str, result: Any, *arguments: Any) -> Any:
 def main() -> None:
     import numpy as np  # only after llama.cpp has loaded its own C++ library
 
-    cases = json.load(sys.stdin)
+    cases = json.loads(Path(sys.argv[3]).read_bytes())
     call("backend_init", None)
     defaults = call("model_default_params", Parameters)
     model = call("model_load_from_file", c_void_p, c_char_p(sys.argv[1].encode()), defaults)
@@ -57,7 +60,7 @@ def main() -> None:
     context = call("init_from_model", c_void_p, model, settings)
 
     losses, guesses = [], []
-    for prompt, answer in cases:
+    for prompt, answer in counted("Scoring", cases):
         call("memory_clear", None, call("get_memory", c_void_p, context), c_bool(True))
         tokens = prompt + answer
         for first in range(0, len(tokens) - 1, BATCH):
@@ -72,7 +75,7 @@ def main() -> None:
                 top = logits.max()
                 losses.append(float(top + np.log(np.exp(logits - top).sum()) - logits[tokens[first + index + 1]]))
                 guesses.append(int(logits.argmax()))
-    json.dump([losses, guesses], sys.stdout)
+    Path(sys.argv[3]).write_text(json.dumps([losses, guesses]))
 
 
 main()

@@ -22,7 +22,7 @@ DENSE_SCALE = 0.25
 PROBES = ["Short.", "A longer text, which makes the other one of this batch need some padding."]
 
 
-def suits_the_mean(name: str, revision: str) -> bool:
+def suits_the_mean(name: str, revision: str | None) -> bool:
     """A model that has a classifier already, or that declares another pooling, stays as it was trained."""
     if "SequenceClassification" in str(AutoConfig.from_pretrained(name, revision=revision).architectures):
         return False
@@ -57,7 +57,7 @@ def assign(layer: nn.Linear, diagonal: float) -> None:
 
 
 @torch.no_grad()
-def use_mean_pooling(model: Any, tokenizer: Any, name: str, revision: str) -> None:
+def use_mean_pooling(model: Any, tokenizer: Any, name: str, revision: str | None) -> None:
     """Leaves the model unchanged unless the new layer is seen to compute the mean."""
     layers = encoder_layers(model)
     if layers is None or not suits_the_mean(name, revision):

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from training import DATASET, MODEL, PROCESS, REVISION, TEST, TRAIN
+from progress import say
+from training import DATASET, MODEL, PROCESS, REVISION, START, TEST, TRAIN
 
 OUTPUT = Path(os.environ.get("DEKUPER_OUTPUT_DIR", "output"))
 VERDICTS = {
@@ -47,11 +48,12 @@ def describe_scores(report: dict) -> str:
     parts = [f"{VERDICTS[report['verdict']]} {HEAD_VERDICTS.get(report.get('headVerdict', ''), '')}".strip()]
     parts += [markdown_table(["", *scores["after"]], [[stage, *own.values()] for stage, own in scores.items()])]
     if "majority" in scores:
-        parts += ["`majority` always answers with the commonest label. `before` has no head trained on this data."]
+        before = "is the earlier model" if DATASET.get("continuesLabels") else "has no head trained on this data"
+        parts += [f"`majority` always answers with the commonest label. `before` {before}."]
     if "head" in scores:
         parts[-1] += " `head` is a linear head on the frozen model."
     if "validation" in report:
-        delivered = f"the checkpoint of step {step}" if step else "the linear head"
+        delivered = f"the checkpoint of step {step}" if step else "the linear head" if "head" in scores else "`before`"
         parts += [f"`after` is {delivered}, which scored best on {report['rows']['validation']} validation rows."]
     if report.get("confusions"):
         rows = [list(confusion.values()) for confusion in report["confusions"]]
@@ -63,15 +65,18 @@ def model_card(report: dict, task: str) -> str:
     rows = report["rows"]
     names = ("LEARNING_RATE", "BATCH_SIZE", "MAX_LENGTH", "LORA_RANK", "BITS")
     settings = ", ".join(f"{name}={os.environ[name]}" for name in names if name in os.environ)
+    # The origin of a model from the user's folder may be unknown.
+    is_named = str(START) != MODEL
+    link = f"[{MODEL}](https://huggingface.co/{MODEL}{f'/tree/{REVISION}' if REVISION else ''})"
     return f"""---
-base_model: {MODEL}
+{f"base_model: {MODEL}" if is_named else "# The base model came from a folder."}
 library_name: {"peft" if task == "text-generation" else "transformers"}
 pipeline_tag: {task}
 ---
 
-# {MODEL.split("/")[-1]}, fine-tuned
+# {MODEL.split("/")[-1] if is_named else "A model"}, fine-tuned{" further" if START else ""}
 
-Based on [{MODEL}](https://huggingface.co/{MODEL}/tree/{REVISION}), whose licence and limits apply.
+Based on {link if is_named else "a model from a folder"}, whose licence and limits apply.
 A model can reveal the data on which it was trained.
 
 ## Scores
@@ -115,6 +120,7 @@ def keep_for_later_runs() -> None:
 def finish(task: str, parts: list, scores: dict, samples: list[dict], truncated: int, **facts: Any) -> None:
     """Saves the model's `parts` with a model card, the report and the samples."""
     if PROCESS.is_main_process:
+        say("Saving the model.")
         for part in parts:
             part.save_pretrained(OUTPUT / "model")
         scores = {stage: {name: rounded(value) for name, value in own.items()} for stage, own in scores.items()}

@@ -20,22 +20,23 @@ import torch
 import transformers
 from accelerate import PartialState
 from accelerate.utils import gather_object
+from precision import HAS_GPU
+from progress import counted
 from transformers import PrinterCallback, Trainer, TrainerCallback, TrainingArguments
 
 MODEL = os.environ["MODEL"]
-REVISION = os.environ["MODEL_REVISION"]
+REVISION = os.environ.get("MODEL_REVISION")
+# The user's own model or adapter, if the training starts from one. Without a revision, it has the base model too.
+START = Path("start-model") if "START_VERSION" in os.environ else None
+SOURCE = MODEL if REVISION else str(START)
 LEARNING_RATE = float(os.environ["LEARNING_RATE"])
 VALIDATION_PERCENT = int(os.environ.get("VALIDATION_PERCENT", "10"))
-BITS = int(os.environ.get("BITS", "16"))
 DATASET = json.loads(Path("data/dataset.json").read_bytes())
 SAVE_EVERY_SECONDS = 300
+# In float16, one batch may overflow without harm, because its step is skipped. A line of the log covers five steps.
+MAX_BAD_LOGS = 3
 
-HAS_GPU = torch.cuda.is_available()
 PROCESS = PartialState(cpu=not HAS_GPU)
-if HAS_GPU:
-    DTYPE = torch.bfloat16 if torch.cuda.is_bf16_supported(including_emulation=False) else torch.float16
-else:
-    DTYPE = torch.float32
 
 # A local market sells more vCPUs than its machine has cores, and surplus threads slow each step down.
 if hasattr(os, "sched_getaffinity"):
@@ -82,13 +83,15 @@ class Rows:
         self.remove(indexes)
         self.skipped += len(indexes)
 
-    def map(self, function: Callable[[list[dict]], list], batch_size: int, limit: int = sys.maxsize) -> list:
+    def map(
+        self, doing: str, function: Callable[[list[dict]], list], batch_size: int, limit: int = sys.maxsize
+    ) -> list:
         """Divides the first `limit` rows among the processes, and returns one result for each row, in order."""
         count = min(len(self), limit)
         start, end = (count * (PROCESS.process_index + side) // PROCESS.num_processes for side in (0, 1))
         results = []
         with torch.no_grad():
-            for first in range(start, end, batch_size):
+            for first in counted(doing, range(start, end, batch_size)):
                 results += function([self[index] for index in range(first, min(first + batch_size, end))])
         return gather_object(results)
 
@@ -99,8 +102,9 @@ TEST = Rows("data/test.jsonl")
 # A checkpoint fits only the data and the settings that made it, although the number of epochs may grow.
 _settings = [os.environ.get(name) for name in ("BATCH_SIZE", "MAX_LENGTH", "LORA_RANK", "DATA_VERSION")]
 # Checkpoints from before these two settings existed must still be found.
-if (VALIDATION_PERCENT, BITS) != (10, 16):
-    _settings += [str(VALIDATION_PERCENT), str(BITS)]
+_later = [str(VALIDATION_PERCENT), os.environ.get("BITS", "16")]
+_settings += _later if _later != ["10", "16"] else []
+_settings += [os.environ["START_VERSION"]] if START else []
 _identity = repr([MODEL, REVISION, LEARNING_RATE, _settings, TRAIN.digest.digest(), TEST.digest.digest()])
 SAVES = Path(os.environ.get("CHECKPOINT_DIR", "checkpoints"), hashlib.sha256(_identity.encode()).hexdigest()[:12])
 # Trainer writes trainer_state.json last, so a checkpoint that contains it is complete.
@@ -128,7 +132,7 @@ def max_length_of(config: Any, tokenizer: Any) -> int:
 
 
 def measure_lengths(count_tokens: Callable[[list[dict]], list[int]], limit: int) -> dict:
-    lengths = TRAIN.map(count_tokens, 256) + TEST.map(count_tokens, 256)
+    lengths = [length for rows in (TRAIN, TEST) for length in rows.map("Counting tokens", count_tokens, 256)]
     truncated = sum(length > limit for length in lengths)
     PROCESS.print(f"{truncated} of {len(lengths)} rows are longer than {limit} tokens, and are truncated.")
     return {"truncated": truncated, "longest": min(max(lengths), limit)}
@@ -176,13 +180,19 @@ class Checkpoints(TrainerCallback):
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
-class Progress(TrainerCallback):
+class Losses(TrainerCallback):
+    """Prints the loss, and ends a training in which it stays infinite or NaN. All processes get the same loss."""
+
+    bad_logs = 0
+
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         control.should_log |= state.global_step >= state.max_steps
 
     def on_log(self, args: Any, state: Any, control: Any, logs: dict, **_: Any) -> None:
         if "loss" in logs:
             PROCESS.print(f"step {state.global_step}/{state.max_steps} loss {logs['loss']:.4f}")
+            self.bad_logs = 0 if math.isfinite(logs["loss"]) else self.bad_logs + 1
+            control.should_training_stop |= self.bad_logs >= MAX_BAD_LOGS
 
 
 class SimilarLengths(torch.utils.data.Sampler):
@@ -192,7 +202,7 @@ class SimilarLengths(torch.utils.data.Sampler):
 
     def __init__(self, trainer: Trainer, rows_per_step: int) -> None:
         self.trainer, self.rows_per_step = trainer, rows_per_step
-        self.lengths = TRAIN.map(lambda rows: [len(row["text"]) for row in rows], 256)
+        self.lengths = TRAIN.map("Sorting the rows", lambda rows: [len(row["text"]) for row in rows], 256)
 
     def __len__(self) -> int:
         return len(self.lengths)
@@ -211,10 +221,18 @@ class SimilarLengths(torch.utils.data.Sampler):
         return chain(*steps, order[whole:])
 
 
-def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer: Any = None, **settings: Any) -> dict:
+def train(
+    model: Any,
+    dtype: torch.dtype,
+    collate: Callable,
+    rows_at_once: int,
+    best: Any,
+    optimizer: Any = None,
+    **settings: Any,
+) -> dict:
     """Trains on TRAIN, leaves the model with the `best` weights, and returns facts for the report.
 
-    `rows_at_once` is how many rows fit into one GPU.
+    `dtype` is the type of the computation. `rows_at_once` is how many rows fit into one GPU.
     """
     share = math.ceil(int(os.environ["BATCH_SIZE"]) / PROCESS.num_processes)
     micro_batch = max(size for size in range(1, rows_at_once + 1) if share % size == 0)
@@ -226,8 +244,8 @@ def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer
         per_device_train_batch_size=micro_batch,
         gradient_accumulation_steps=share // micro_batch,
         use_cpu=not HAS_GPU,
-        bf16=DTYPE == torch.bfloat16,
-        fp16=DTYPE == torch.float16,
+        bf16=dtype == torch.bfloat16,
+        fp16=dtype == torch.float16,
         save_strategy="no",
         save_total_limit=1,
         logging_steps=5,
@@ -238,7 +256,8 @@ def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer
         remove_unused_columns=False,
         **settings,
     )
-    callbacks = [Checkpoints(), Progress(), best]
+    losses = Losses()
+    callbacks = [Checkpoints(), losses, best]
     trainer = Trainer(model, args, collate, TRAIN, callbacks=callbacks, optimizers=(optimizer, None))
     # A classifier ignores the row count that Trainer passes, which would then scale its loss wrongly.
     trainer.model_accepts_loss_kwargs &= not DATASET["labels"]
@@ -246,10 +265,20 @@ def train(model: Any, collate: Callable, rows_at_once: int, best: Any, optimizer
         sampler = SimilarLengths(trainer, share * PROCESS.num_processes)
         trainer._get_train_sampler = lambda *_: sampler
     trainer.remove_callback(PrinterCallback)
-    start = f"Resuming from {Path(CHECKPOINT).name}" if CHECKPOINT else f"Starting from {MODEL}"
+    start = (
+        f"Resuming from {Path(CHECKPOINT).name}" if CHECKPOINT else f"Starting from {'your model' if START else MODEL}"
+    )
     PROCESS.print(f"{start}, with {len(TRAIN)} rows on {args.world_size}x {'GPU' if HAS_GPU else 'CPU'}.")
     trainer.train(resume_from_checkpoint=CHECKPOINT)
     # The final scores must be those of the saved weights, without Trainer's mixed precision.
     trainer.accelerator.unwrap_model(model, keep_fp32_wrapper=False)
     steps = trainer.state.global_step
-    return {"steps": steps, "epochs": round(trainer.state.epoch), "processes": args.world_size, **best.facts(steps)}
+    facts = {"steps": steps, "epochs": round(trainer.state.epoch), "processes": args.world_size, **best.facts(steps)}
+    is_broken = not all(weight.isfinite().all() for weight in model.parameters() if weight.requires_grad)
+    if losses.bad_logs < MAX_BAD_LOGS and not is_broken:
+        return facts
+    problem = f"Training ended at step {steps}, because its loss stayed infinite or NaN."
+    if not best.weights:
+        raise SystemExit(f"Error: {problem} Try a learning rate below {LEARNING_RATE:g}.")
+    PROCESS.print(f"{problem} The result has the best weights from before.")
+    return {**facts, "divergedStep": steps}

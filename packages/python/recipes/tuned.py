@@ -8,21 +8,20 @@ from typing import Any
 
 import torch
 import transformers
+from base_model import load_base, without_adapter
 from conversation import TEMPLATE_ARGUMENTS
-from transformers import AutoModelForCausalLM, AutoTokenizer, BitsAndBytesConfig, GenerationConfig
+from precision import HAS_GPU
+from transformers import AutoTokenizer, GenerationConfig
 
 OUTPUT = Path(os.environ.get("DEKUPER_OUTPUT_DIR", "output"))
 # The run starts with the earlier run's output.
 TUNED = OUTPUT / "model"
-BASE = Path("base-model")
+# A model that was tuned from a folder has its base beside the adapter.
+HAS_OWN_BASE = all((TUNED / name).exists() for name in ("config.json", "adapter_config.json"))
+BASE = without_adapter(TUNED) if HAS_OWN_BASE else Path("base-model")
 KIND = os.environ["DATA_KIND"]
-
-HAS_GPU = torch.cuda.is_available()
 DEVICE = "cuda" if HAS_GPU else "cpu"
-if HAS_GPU:
-    DTYPE = torch.bfloat16 if torch.cuda.is_bf16_supported(including_emulation=False) else torch.float16
-else:
-    DTYPE = torch.float32
+PROBE = "This sentence shows whether the model can compute in float16.\n\nIt has 2 paragraphs, and a number."
 
 # A local market sells more vCPUs than its machine has cores, and surplus threads slow each step down.
 if hasattr(os, "sched_getaffinity"):
@@ -49,12 +48,8 @@ def with_adapter(base: Any) -> Any:
 
 
 def load_language_model() -> Any:
-    """Loads the base model at the precision of the training, with the adapter on top."""
-    options = {}
-    if os.environ.get("BITS") == "4":
-        four_bits = {"bnb_4bit_quant_type": "nf4", "bnb_4bit_use_double_quant": True, "bnb_4bit_compute_dtype": DTYPE}
-        options["quantization_config"] = BitsAndBytesConfig(load_in_4bit=True, **four_bits)
-    return with_adapter(AutoModelForCausalLM.from_pretrained(BASE, dtype=DTYPE, device_map={"": DEVICE}, **options))
+    """Loads the base model with the bits of the training, with the adapter on top."""
+    return with_adapter(load_base(BASE, DEVICE, [load_tokenizer()(PROBE).input_ids]))
 
 
 def context_of(model: Any, tokenizer: Any) -> int:

@@ -14,7 +14,7 @@ from typing import Any
 import torch
 from safetensors import safe_open
 from safetensors.torch import save_file
-from training import CHECKPOINT, PROCESS, SAVES, TRAIN, VALIDATION_PERCENT, Rows, once
+from training import CHECKPOINT, PROCESS, SAVES, TEST, TRAIN, VALIDATION_PERCENT, Rows, once
 from transformers import TrainerCallback
 
 CHECKS_PER_EPOCH, MAX_CHECKS = 3, 20
@@ -56,14 +56,30 @@ def choose(keys: list[int], labels: list[str], size: int) -> list[int]:
     return sorted(chosen)
 
 
+def keys_of(rows: Rows) -> list[tuple[int, str]]:
+    return rows.map("Comparing the rows", lambda batch: [(key_of(row), row.get("label", "")) for row in batch], 256)
+
+
+def find_held_out() -> list[int]:
+    """Returns the training rows whose input is held out too, as in a user's own test file."""
+    held_out = {key for key, _ in keys_of(TEST)}
+    found = [index for index, (key, _) in enumerate(keys_of(TRAIN)) if key in held_out]
+    if len(found) == len(TRAIN):
+        raise SystemExit("Error: All training rows are held out too.")
+    if found:
+        PROCESS.print(f"Leaving out {len(found)} of the training rows, whose inputs are held out too.")
+    return found
+
+
 def set_aside(max_rows: int) -> Rows:
-    """Moves the validation rows out of TRAIN. A run that began without any, as older ones did, continues without."""
+    """Removes the held-out inputs from TRAIN, and moves the validation rows out. A resumed run keeps the rows it had."""
+    TRAIN.remove(set(once("overlap", find_held_out) or []))
 
     def find() -> list[int]:
         size = min(math.ceil(len(TRAIN) * VALIDATION_PERCENT / 100), max_rows)
         if size == 0:
             return []
-        keys, labels = zip(*TRAIN.map(lambda rows: [(key_of(row), row.get("label", "")) for row in rows], 256))
+        keys, labels = zip(*keys_of(TRAIN))
         return choose(list(keys), list(labels), size)
 
     indexes = once("validation", find) or []

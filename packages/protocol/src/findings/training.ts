@@ -7,6 +7,21 @@ export const TRAINING_FINDINGS = {
     about: "task",
     summary: "`tune` would train without a column that seems to matter.",
   },
+  "similar-labels": {
+    consequence: "ask",
+    about: "task",
+    summary: "Over 1% of `tune`'s rows spell their label in another case or spacing than the other rows do.",
+  },
+  "conflicting-labels": {
+    consequence: "ask",
+    about: "task",
+    summary: "Over 1% of `tune`'s rows have another label than other rows with the same input.",
+  },
+  "long-rows": {
+    consequence: "ask",
+    about: "task",
+    summary: "Over 5% of `tune`'s rows are longer than the model will read.",
+  },
   "schedule-not-passed": {
     consequence: "refuse",
     about: "task",

@@ -4,8 +4,10 @@
  */
 import { hashOf } from "./hash.ts";
 import { copyOf } from "./hold-out.ts";
+import { LabelDoubts } from "./label-doubts.ts";
 import {
   combinedLabelsError,
+  continuedLabels,
   FEW_ROWS_OF_A_LABEL,
   type LabelCount,
   labelWarnings,
@@ -17,12 +19,23 @@ import { type BadRow, counted, quotedList, type Unsupported } from "./problems.t
 import type { GoodRow, ReadFacts, RowOptions } from "./read-rows.ts";
 import type { Row } from "./rows.ts";
 import { type Division, type Split, Splitter } from "./splits.ts";
+import { LengthSample } from "./tokens.ts";
 
 const MAX_LABELS = 5_000;
 const PREVIEW_ROWS = 5;
 const LISTED_BAD_ROWS = 20;
 
+/** What a model has learned before this training. */
+export interface EarlierTraining {
+  readonly labels: readonly string[];
+  /** The `trainedKeys` of its `dataset.json`. */
+  readonly trainedKeys?: string | undefined;
+}
+
 export interface DataOptions extends RowOptions {
+  /** Gives labels that look alike the spelling that comes first. */
+  readonly mergesLabels?: boolean | undefined;
+  readonly earlier?: EarlierTraining | undefined;
   /** Appends to a file of the task's folder, such as `data/train.jsonl`. Without it, the data is only checked. */
   readonly append?: ((path: string, content: string | Uint8Array) => void | Promise<void>) | undefined;
   readonly onProgress?: ((rows: number) => void) | undefined;
@@ -35,6 +48,10 @@ export interface CheckedData extends Omit<ReadFacts, "texts"> {
   readonly ownSplit: Split | undefined;
   /** The commonest comes first. */
   readonly labels: readonly LabelCount[];
+  /** The training rows that are left out, because their input is held out too. */
+  readonly overlap: number;
+  /** The rows' estimated lengths, from the 1st to the 100th percentile. Images have none. */
+  readonly tokenPercentiles: readonly number[];
   /** A BCP 47 code, or "mul" for several. */
   readonly language: string | undefined;
   /** What a chat template must be able to render. */
@@ -55,14 +72,15 @@ export interface CheckedData extends Omit<ReadFacts, "texts"> {
 
 function splitWarnings({
   overlap,
-  distinctHeldOut,
+  spoiledTestRows,
   untrainedLabels,
   validationRowsTrained,
 }: Division): string[] {
   const unknown = untrainedLabels.filter(Boolean);
   return [
-    overlap > 0
-      ? `The training rows have ${overlap.toLocaleString("en")} of the ${counted(distinctHeldOut, "held-out input")} too, which flatters the score.`
+    overlap > 0 ? `Leaving out ${counted(overlap, "training row")} whose input is also held out.` : [],
+    spoiledTestRows > 0
+      ? `Leaving out ${counted(spoiledTestRows, "test row")} that the earlier model was trained on.`
       : [],
     unknown.length > 0
       ? `Only held-out rows have these labels, so they cannot be learned: ${quotedList(unknown)}.`
@@ -75,8 +93,12 @@ function splitWarnings({
 
 /** Throws `DATA_INVALID` if the data cannot be read as rows at all. For other faults, ask `objectionTo`. */
 export async function checkData(source: DataSource, options: DataOptions = {}): Promise<CheckedData> {
-  const { append, onProgress, signal } = options;
-  const splitter = new Splitter();
+  const { append, onProgress, signal, earlier } = options;
+  const splitter = new Splitter(
+    new Set(earlier?.trainedKeys?.split(" ").map((key) => Number.parseInt(key, 36))),
+  );
+  const doubts = new LabelDoubts(earlier?.labels ?? []);
+  const lengths = new LengthSample();
   const firstRows = { training: [] as Row[], others: [] as Row[] };
   const badRows: BadRow[] = [];
   const unsupportedRows: Partial<Record<Unsupported, number>> = {};
@@ -90,8 +112,11 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
   };
   const severalLabels = (labels: readonly string[]) =>
     options.combinesLabels ? undefined : combinedLabelsError(labels);
-  const accept = (row: Row, key: number, { at, split = "train" }: GoodRow): void => {
+  const accept = (read: Row, key: number, { at, split = "train" }: GoodRow): void => {
+    const row = "label" in read && options.mergesLabels ? { ...read, label: doubts.usual(read.label) } : read;
+    if (!("image" in row)) lengths.add(row);
     if ("label" in row) {
+      doubts.add(key, row.label, at);
       const places = firstPlaces.get(row.label) ?? [];
       if (places.length < FEW_ROWS_OF_A_LABEL) firstPlaces.set(copyOf(row.label), [...places, at]);
     } else if ("messages" in row) {
@@ -149,18 +174,29 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
   const labels = [...division.counts]
     .flatMap(([label, rows]) => (label === "" ? [] : { label, rows }))
     .sort((one, other) => other.rows - one.rows || (one.label < other.label ? -1 : 1));
+  const continued = continuedLabels(labels, earlier?.labels ?? []);
+  const absent = continued.filter((label) => !division.counts.has(label));
+  const found = doubts.finish(labels, firstPlaces);
+  const questions = [...facts.questions, ...found.questions];
+  const { encoding, sheet, format } = options;
   const manifest = {
     version: 1,
     kind: facts.kind,
-    labels: labels.map(({ label }) => label),
+    labels: [...labels.map(({ label }) => label), ...absent],
+    ...(continued.length > 0 && { continuesLabels: true }),
     skipped: bad,
     distinctHeldOut: division.distinctHeldOut,
     input: facts.input,
+    reading: { encoding, sheet, format, names: facts.names, isPositional: facts.isPositional },
+    trainedKeys: Array.from(division.trainedKeys, (key) => key.toString(36)).join(" "),
   };
   await append?.("data/dataset.json", `${JSON.stringify(manifest, null, 2)}\n`);
   return {
     ...facts,
-    rows: { training: good - heldOut, heldOut, bad },
+    questions,
+    rows: { training: good - heldOut - division.overlap - division.spoiledTestRows, heldOut, bad },
+    overlap: division.overlap,
+    tokenPercentiles: lengths.percentiles(),
     ownSplit: division.own,
     labels,
     language: await languageOf(texts),
@@ -172,7 +208,11 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
       ...facts.warnings,
       ...splitWarnings(division),
       ...labelWarnings(labels, firstPlaces),
-      ...facts.questions.map(({ message }) => message),
+      ...(absent.length > 0
+        ? [`No row has these labels of the earlier model, so it may forget them: ${quotedList(absent)}.`]
+        : []),
+      ...found.warnings,
+      ...questions.map(({ message }) => message),
     ],
     size: size + offset,
     digest: ((digest + (division.own ? heldOut : 0)) % 2 ** 48).toString(16).padStart(12, "0"),

@@ -44,16 +44,20 @@ export class HoldOut {
   /** The number of rows of each label. Rows without one count as "". */
   readonly counts: Map<string, number> = new Map();
   readonly #groups = new Map<number, Group>();
-  /** Keys with so many copies that they would crowd out all other candidates. */
-  readonly #frequent = new Set<number>();
+  /** Keys that a model has been trained on, and those with so many copies that they would crowd out all other candidates. */
+  readonly #unfit: Set<number>;
   readonly #training: string[] = [];
   #limit = Number.POSITIVE_INFINITY;
   #length = 0;
 
+  constructor(trainedKeys: Iterable<number>) {
+    this.#unfit = new Set(trainedKeys);
+  }
+
   add(key: number, json: string, label: string): void {
     const count = this.counts.get(label) ?? 0;
     this.counts.set(count === 0 ? copyOf(label) : label, count + 1);
-    if (key >= this.#limit || this.#frequent.has(key)) {
+    if (key >= this.#limit || this.#unfit.has(key)) {
       this.#training.push(json);
       return;
     }
@@ -63,7 +67,7 @@ export class HoldOut {
     group.length += json.length;
     this.#length += json.length;
     if (group.rows.length > MAX_TEST_ROWS || group.length > MAX_WAITING_LENGTH / 4) {
-      this.#frequent.add(key);
+      this.#unfit.add(key);
       this.#release(key, group);
     }
     if (this.#groups.size <= MAX_GROUPS && this.#length <= MAX_WAITING_LENGTH) return;
@@ -80,11 +84,11 @@ export class HoldOut {
     return this.#training.splice(0);
   }
 
-  /** Returns the groups of test rows. Each label gives about its share of them, and keeps a row for training. */
-  finish(total: number): string[][] {
+  /** Returns the test rows by their keys. Each label gives about its share of them, and keeps a row for training. */
+  finish(total: number): Map<number, string[]> {
     const size = testSizeFor(total);
     const taken = new Map<string, number>();
-    const test: string[][] = [];
+    const test = new Map<number, string[]>();
     const copies = [...this.#groups.values()]
       .map(({ rows }) => rows.length)
       .sort((one, other) => one - other);
@@ -104,7 +108,10 @@ export class HoldOut {
       }
       for (const [label, { length }] of labels) taken.set(label, (taken.get(label) ?? 0) + length);
       count += group.rows.length;
-      test.push(group.rows.map(({ json }) => json));
+      test.set(
+        key,
+        group.rows.map(({ json }) => json),
+      );
     }
     return test;
   }

@@ -44,38 +44,47 @@ export function combinedLabelsError(labels: readonly string[]): DekuperError | u
   return undefined;
 }
 
+/** Labels that give the same text here look alike. */
+export const foldLabel = (label: string): string =>
+  label
+    .normalize("NFKC")
+    .toLowerCase()
+    .replace(/[\s\p{Cf}]|(?<=\d)\.0+$/gu, "");
+
+/** Each label's first places, up to `FEW_ROWS_OF_A_LABEL`. */
+export type LabelPlaces = ReadonlyMap<string, readonly BadRow["at"][]>;
+
 /** Names all lines of a rare label, and the first line of any other. */
 function describePlaces(places: readonly BadRow["at"][]): string {
   const [first] = places;
+  if (first === undefined) return "the earlier model's";
   if (typeof first === "string") return `as in ${excerpt(first, 120)}`;
   if (places.length >= FEW_ROWS_OF_A_LABEL) return `first in line ${first}`;
   return `${places.length === 1 ? "line" : "lines"} ${places.join(", ")}`;
 }
 
-export function labelWarnings(
+export const listLabels = (names: readonly string[], places: LabelPlaces): string =>
+  names
+    .slice(0, LISTED_LABELS)
+    .map((name) => `${quoted(name)} (${describePlaces(places.get(name) ?? [])})`)
+    .join(", ") + (names.length > LISTED_LABELS ? ` and ${names.length - LISTED_LABELS} more` : "");
+
+/** Returns the earlier model's labels if the data has the same task, which shares most labels of the shorter list. */
+export function continuedLabels(
   labels: readonly LabelCount[],
-  firstPlaces: ReadonlyMap<string, readonly BadRow["at"][]>,
-): string[] {
-  const listed = (names: readonly string[]): string =>
-    names
-      .slice(0, LISTED_LABELS)
-      .map((name) => `${quoted(name)} (${describePlaces(firstPlaces.get(name) ?? [])})`)
-      .join(", ") + (names.length > LISTED_LABELS ? ` and ${names.length - LISTED_LABELS} more` : "");
-  const spellings = Map.groupBy(
-    labels.map(({ label }) => label),
-    (label) =>
-      label
-        .normalize("NFKC")
-        .toLowerCase()
-        .replace(/[\s\p{Cf}]|(?<=\d)\.0+$/gu, ""),
-  );
-  const alike = [...spellings.values()].filter((names) => names.length > 1).flat();
+  earlier: readonly string[],
+): readonly string[] {
+  const own = new Set(labels.map(({ label }) => foldLabel(label)));
+  const shared = earlier.filter((label) => own.has(foldLabel(label))).length;
+  return 2 * shared >= Math.min(own.size, earlier.length) && shared > 0 ? earlier : [];
+}
+
+export function labelWarnings(labels: readonly LabelCount[], places: LabelPlaces): string[] {
   const rare = labels.flatMap(({ label, rows }) => (rows < FEW_ROWS_OF_A_LABEL ? label : []));
   const scores = labels.map(({ label }) => label).filter(isNumber);
   return [
-    alike.length > 0 ? `These labels look alike, but count as different ones: ${listed(alike)}.` : [],
     rare.length > 0
-      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${listed(rare)}. Correct any that are mistakes.`
+      ? `Labels with fewer than ${FEW_ROWS_OF_A_LABEL} rows can hardly be learned: ${listLabels(rare, places)}. Correct any that are mistakes.`
       : [],
     scores.length > MAX_SCORES &&
     scores.length === labels.length &&

@@ -39,6 +39,7 @@ function unsupportedRowsError(data: CheckedData): DekuperError | undefined {
 export function objectionTo(data: CheckedData, skipsBadRows = false): DekuperError | undefined {
   const { rows, labels } = data;
   const good = rows.training + rows.heldOut;
+  const fix = [...new Set(data.badRows.map(({ advice }) => advice ?? "Correct the data"))].join(". ");
   if (rows.bad > 0 && (!skipsBadRows || good === 0))
     return (
       unsupportedRowsError(data) ??
@@ -46,8 +47,8 @@ export function objectionTo(data: CheckedData, skipsBadRows = false): DekuperErr
         "bad-rows",
         `${counted(rows.bad, "row")} cannot be used:\n${describeBadRows(data)}`,
         good < MIN_ROWS
-          ? "Correct the data."
-          : msg`Correct the data${onCommandLine(", or train on the other rows with --skip-bad-rows")}.`,
+          ? `${fix}.`
+          : msg`${fix}${onCommandLine(", or train on the other rows with --skip-bad-rows")}.`,
       )
     );
   const question = data.questions.find(({ isBlocking }) => isBlocking);
@@ -56,6 +57,12 @@ export function objectionTo(data: CheckedData, skipsBadRows = false): DekuperErr
       details: { fault: "question", about: question.about, columns: JSON.stringify(question.columns) },
       hint: hintFor(question, data.ignoredColumns),
     });
+  if (rows.training < MIN_ROWS / 2 && data.overlap > 0)
+    return dataError(
+      "too-few-rows",
+      `${counted(data.overlap, "training row")} are test rows too, which leaves ${rows.training || "none"} to train on.`,
+      msg`Test on other rows${onCommandLine(", or leave out --test")}.`,
+    );
   const advice = "Add more examples. A few hundred are a good start.";
   if (good < MIN_ROWS)
     return dataError(

@@ -27,14 +27,23 @@ const NO = /^(false|0(\.0)?|no|-1)$/i;
 /** A few small values alone may as well be a topic or a difficulty. */
 const NAMES_RATING = /label|score|rating|quality|reward|stars|helpful|correct|approved|accepted/;
 
+type ColumnDoubt = "input" | "options" | "rating" | "label" | "preference-pairs";
+
 export interface Question {
-  readonly about: "input" | "options" | "rating" | "label" | "preference-pairs";
+  /** A question without `columns` is about the rows, and `about` is then the kind of its finding. */
+  readonly about: ColumnDoubt | "similar-labels" | "conflicting-labels" | "long-rows";
   readonly columns: readonly string[];
   readonly message: string;
   /** Training without an answer is certain to teach the wrong thing. */
   readonly isBlocking: boolean;
-  /** The choice that uses the columns. The other answer is to ignore them. */
-  readonly remedy?: { readonly columns?: Columns; readonly where?: string };
+  /** The choice that settles it. The other answer is to ignore the columns, or else to allow the finding. */
+  readonly remedy?: {
+    readonly columns?: Columns;
+    readonly where?: string;
+    readonly mergesLabels?: true;
+    readonly maxLength?: number;
+    readonly model?: string;
+  };
 }
 
 interface Observation {
@@ -169,7 +178,7 @@ function findingOf(
   seen: readonly Observation[],
   { kind }: InputSpec,
   isLabelGuessed: boolean,
-): Question["about"] | undefined {
+): ColumnDoubt | undefined {
   const facts = contentOf(seen.map(({ text }) => text));
   const { content, distinct, isNumeric, length } = facts;
   const isCopy = shareOf(seen, (one) => one.isCopy) >= 0.9;
@@ -199,7 +208,7 @@ function findingOf(
 }
 
 function questionOf(
-  about: Question["about"],
+  about: ColumnDoubt,
   columns: readonly string[],
   observations: readonly (readonly Observation[])[],
   { columns: roles }: InputSpec,
@@ -261,8 +270,22 @@ function questionOf(
       };
 }
 
+function rowRemedyOf({
+  about,
+  remedy = {},
+}: {
+  about: Question["about"];
+  remedy: Question["remedy"];
+}): string {
+  if (remedy.mergesLabels) return "To make them one label: --merge-labels";
+  if (remedy.maxLength) return `To read more of them: --max-length ${remedy.maxLength}`;
+  if (remedy.model) return `To read more of them: --model ${remedy.model}`;
+  return about === "long-rows" ? "Shorten or divide those rows." : "Correct those labels.";
+}
+
 /** Names both answers as flags. `ignored` has the columns that are ignored already. */
 export function hintFor({ about, columns, remedy }: Question, ignored: readonly string[] = []): Message {
+  if (columns.length === 0) return msg`${onCommandLine(rowRemedyOf({ about, remedy }))}`;
   const [role, column] = Object.entries(remedy?.columns ?? {})[0] ?? [];
   const them = columns.length === 1 ? "it" : "them";
   const goal = about === "label" ? "To take other labels" : `To show ${them} to the model`;

@@ -10,7 +10,7 @@ const SPLIT_WORD =
   /^(?:(?<train>train(?:ing)?)|(?<test>test(?:ing)?)|val(?:id(?:ation)?)?|dev|eval(?:uation)?)(?:set)?$/i;
 /** In characters. Only the end of the data shows whether it has rows of the other splits. */
 const MAX_WAITING_LENGTH = 32 * 2 ** 20;
-/** Bounds the search for test rows that are training rows too. */
+/** Bounds the count of training rows that are test rows too, and the record of what a model was trained on. */
 const MAX_KEYS = 1_000_000;
 
 export function splitNamed(word: string): Split | undefined {
@@ -35,8 +35,12 @@ export interface Division {
   /** Which of the user's splits is held out, if any. */
   readonly own: Split | undefined;
   readonly distinctHeldOut: number;
-  /** How many of the held-out inputs are also trained on. */
+  /** The training rows whose input is held out too. They are written before that is known, so the recipe leaves them out. */
   readonly overlap: number;
+  /** The user's test rows that an earlier model was trained on, and that are therefore left out. */
+  readonly spoiledTestRows: number;
+  /** The inputs that this model and the earlier ones are trained on. */
+  readonly trainedKeys: ReadonlySet<number>;
   readonly validationRowsTrained: number;
   /** Labels that only held-out rows have. */
   readonly untrainedLabels: readonly string[];
@@ -45,7 +49,8 @@ export interface Division {
 }
 
 export class Splitter {
-  readonly #holdOut = new HoldOut();
+  readonly #earlierKeys: ReadonlySet<number>;
+  readonly #holdOut: HoldOut;
   readonly #trainingKeys: number[] = [];
   readonly #testKeys = new Set<number>();
   readonly #testCounts = new Map<string, number>();
@@ -55,6 +60,13 @@ export class Splitter {
   #own: Split | undefined;
   #trainingRows = 0;
   #validationRowsTrained = 0;
+  #spoiledTestRows = 0;
+
+  /** `earlierKeys` are the inputs that the model has been trained on already. None of them is held out. */
+  constructor(earlierKeys: ReadonlySet<number>) {
+    this.#earlierKeys = earlierKeys;
+    this.#holdOut = new HoldOut(earlierKeys);
+  }
 
   add(row: KeyedRow, split: Split = "train"): void {
     if (split === "test" && this.#own === "validation") this.#validationRowsTrained += this.#trainOnWaiting();
@@ -86,19 +98,27 @@ export class Splitter {
     const counts = new Map(this.#holdOut.counts);
     const untrainedLabels = [...this.#testCounts.keys()].filter((label) => !counts.has(label));
     for (const [label, rows] of this.#testCounts) counts.set(label, (counts.get(label) ?? 0) + rows);
-    const facts = { counts, untrainedLabels, validationRowsTrained: this.#validationRowsTrained };
-    if (this.#testKeys.size > 0) {
-      this.#holdOut.releaseAll();
-      const overlap = new Set(this.#trainingKeys.filter((key) => this.#testKeys.has(key))).size;
-      return { ...facts, own: this.#own, distinctHeldOut: this.#testKeys.size, overlap };
-    }
-    const groups = this.#holdOut.finish(this.#trainingRows);
+    const isOwn = this.#testKeys.size > 0;
+    if (isOwn) this.#holdOut.releaseAll();
+    const drawn = this.#holdOut.finish(this.#trainingRows);
+    const groups = [...drawn.values()];
     // The first test rows become the samples, so copies go to the end.
     this.#test.push(
       ...groups.flatMap((rows) => rows.slice(0, 1)),
       ...groups.flatMap((rows) => rows.slice(1)),
     );
-    return { ...facts, own: undefined, distinctHeldOut: groups.length, overlap: 0 };
+    const heldOut = isOwn ? this.#testKeys : drawn;
+    const trained = this.#trainingKeys.filter((key) => !heldOut.has(key));
+    return {
+      own: isOwn ? this.#own : undefined,
+      distinctHeldOut: heldOut.size,
+      overlap: isOwn ? this.#trainingKeys.length - trained.length : 0,
+      spoiledTestRows: this.#spoiledTestRows,
+      trainedKeys: new Set([...trained, ...this.#earlierKeys].slice(0, MAX_KEYS)),
+      validationRowsTrained: this.#validationRowsTrained,
+      untrainedLabels,
+      counts,
+    };
   }
 
   #train({ key, json, label }: KeyedRow): void {
@@ -121,6 +141,10 @@ export class Splitter {
   #holdOutWaiting(): void {
     // Test files are often sorted by label, and the first rows become the samples.
     for (const { key, json, label } of this.#takeWaiting().sort((one, other) => one.key - other.key)) {
+      if (this.#earlierKeys.has(key)) {
+        this.#spoiledTestRows++;
+        continue;
+      }
       if (this.#testKeys.size < MAX_KEYS) this.#testKeys.add(key);
       this.#testCounts.set(label, (this.#testCounts.get(label) ?? 0) + 1);
       this.#test.push(json);

@@ -17,7 +17,7 @@ export const FOLLOW_UP_RESULT = {
 export const EXPORT_FORMATS = ["merged", "gguf"] as const;
 export type ExportFormat = (typeof EXPORT_FORMATS)[number];
 /** The default comes first. */
-export const QUANTIZATIONS = ["q8_0", "q6_k", "q5_k_m", "q4_k_m", "bf16", "f16"] as const;
+export const QUANTIZATIONS = ["q8_0", "q6_k", "q5_k_m", "q4_k_m", "bf16", "f16", "f32"] as const;
 
 export const EXPORT_VERDICTS = {
   same: "The export answers like the tuned model.",

@@ -48,8 +48,16 @@ interface Parts extends Pick<RecipeOrder, "indexHosts" | "resources"> {
 async function taskOf(tuned: TunedRun, parts: Parts): Promise<RecipeTask> {
   const { recipe, indexHosts = ["*"], needsLlama } = parts;
   const { RECIPE_SOURCES } = await import("./sources.ts");
-  const { MODEL = "", MODEL_REVISION = "", MAX_LENGTH = "2048", BITS = "16" } = tuned.spec.env;
-  const modules = [`${recipe}.py`, "tuned.py", "conversation.py", ...parts.modules];
+  const { MODEL = "", MODEL_REVISION, MAX_LENGTH = "2048", BITS = "16" } = tuned.spec.env;
+  const modules = [
+    `${recipe}.py`,
+    "tuned.py",
+    "conversation.py",
+    "base_model.py",
+    "precision.py",
+    "progress.py",
+    ...parts.modules,
+  ];
   const requirements = ["", BITS === "4" ? "-4bit" : [], needsLlama ? "-gguf" : []].flat();
   const files = {
     ...Object.fromEntries(modules.map((file) => [file, RECIPE_SOURCES[file] as string])),
@@ -62,6 +70,8 @@ async function taskOf(tuned: TunedRun, parts: Parts): Promise<RecipeTask> {
     include: ["*.json", "*.txt", "*.jinja", "*.model", "model*.safetensors"],
     exclude: ["*/*"],
   };
+  // A model that was tuned from a folder has its base in its own result.
+  const needsBase = !isClassifier(tuned) && MODEL_REVISION !== undefined;
   const paths = [...Object.keys(files).filter((path) => !path.includes("/")), "data"];
   return {
     files,
@@ -71,10 +81,11 @@ async function taskOf(tuned: TunedRun, parts: Parts): Promise<RecipeTask> {
       after: tuned.id,
       setup: `${INSTALLER} -r requirements.txt\n${ACTIVATE}\n${needsLlama ? "python llama_install.py\n" : ""}`,
       command: `python ${recipe}.py`,
-      inputs: [...paths.map((from) => ({ from })), ...(isClassifier(tuned) ? [] : [base])],
+      inputs: [...paths.map((from) => ({ from })), ...(needsBase ? [base] : [])],
       env: {
         ...parts.env,
-        ...(!isClassifier(tuned) && { MODEL, MODEL_REVISION, MAX_LENGTH, BITS }),
+        ...(!isClassifier(tuned) && { MODEL, MAX_LENGTH, BITS }),
+        ...(needsBase && { MODEL_REVISION }),
         RECIPE: recipe,
         DATA_KIND: tuned.kind,
         HF_HUB_OFFLINE: "1",
@@ -200,7 +211,8 @@ export async function exportTaskOf(tuned: TunedRun, order: ExportOrder): Promise
     env: {
       EXPORT_NAME: name,
       EXPORT_FORMAT: format,
-      ...(isGguf && { QUANTIZATION: quantization }),
+      // Without it, the script starts with the default, and tries more bits if that answers differently.
+      ...(order.quantization && { QUANTIZATION: quantization }),
       HELD_OUT_ROWS: String(tuned.heldOutCount),
     },
     needsLlama: isGguf,

@@ -13,10 +13,11 @@ import {
   type RecipeParameter,
   recipeFor,
 } from "./recipes.ts";
+import { START_FOLDER, type StartModel } from "./start-model.ts";
 import { usageOf } from "./usage.ts";
 
 const MODULES: Readonly<Record<RecipeName, readonly string[]>> = {
-  chat: ["conversation.py"],
+  chat: ["conversation.py", "base_model.py"],
   "text-classifier": ["classifier.py", "linear_head.py", "pooling.py"],
   "image-classifier": ["classifier.py", "linear_head.py", "images.py"],
 };
@@ -25,6 +26,8 @@ export interface RecipeOrder {
   readonly name: string;
   readonly data: Pick<CheckedData, "kind" | "digest">;
   readonly model: Pick<BaseModel, "id" | "commit">;
+  /** Its files are in the task's folder `START_FOLDER`, unless they come `from` an address such as run://NAME/model. */
+  readonly start?: (Pick<StartModel, "version"> & { readonly from?: string }) | undefined;
   readonly parameters: ParameterValues;
   readonly resources: TaskFile["resources"];
   /** The hosts of the package index, which only a local pip can name. Without them, the pod may reach all public hosts. */
@@ -41,13 +44,21 @@ export async function recipeTaskOf({
   name,
   data,
   model,
+  start,
   parameters,
   resources,
   indexHosts = ["*"],
 }: RecipeOrder): Promise<RecipeTask> {
   const recipe = recipeFor(data.kind);
   const { RECIPE_SOURCES } = await import("./sources.ts");
-  const shared = [...MODULES[recipe.name], "training.py", "validation.py", "report.py"];
+  const shared = [
+    ...MODULES[recipe.name],
+    "training.py",
+    "validation.py",
+    "report.py",
+    "precision.py",
+    "progress.py",
+  ];
   const files = {
     "train.py": RECIPE_SOURCES[`${recipe.name.replace("-", "_")}.py`] as string,
     ...Object.fromEntries(shared.map((file) => [file, RECIPE_SOURCES[file] as string])),
@@ -76,11 +87,16 @@ export async function recipeTaskOf({
       template: "pytorch",
       setup: `${INSTALLER} -r requirements.txt\n${ACTIVATE}\n`,
       command: "torchrun train.py",
-      inputs: [...[...Object.keys(files), "data"].map((from) => ({ from })), weights],
+      inputs: [
+        ...[...Object.keys(files), "data"].map((from) => ({ from })),
+        ...(start ? [start.from ? { from: start.from, to: START_FOLDER } : { from: START_FOLDER }] : []),
+        ...(model.commit ? [weights] : []),
+      ],
       env: {
         ...Object.fromEntries(values),
         MODEL: model.id,
-        MODEL_REVISION: model.commit,
+        ...(model.commit && { MODEL_REVISION: model.commit }),
+        ...(start && { START_VERSION: start.version }),
         RECIPE: recipe.name,
         DATA_VERSION: data.digest,
         HF_HUB_OFFLINE: "1",
@@ -119,9 +135,11 @@ export function changesSince(
   const fields: Pick<RecipeParameter, "variable" | "title" | "implied">[] = [
     { variable: "DATA_VERSION", title: "data" },
     { variable: "MODEL_REVISION", title: "model" },
+    { variable: "START_VERSION", title: "model" },
     ...Object.values(fixed),
   ];
-  return fields.flatMap(({ variable, title, implied }) =>
-    (earlier[variable] ?? implied) === (now[variable] ?? implied) ? [] : title,
+  const changed = fields.filter(
+    ({ variable, implied }) => (earlier[variable] ?? implied) !== (now[variable] ?? implied),
   );
+  return [...new Set(changed.map(({ title }) => title))];
 }

@@ -103,6 +103,8 @@ export interface Recipe {
   readonly mediumModels?: readonly SizedModel[];
   /** Replaces `models` for text that is not English. */
   readonly multilingualModels?: Recipe["models"];
+  /** An English model for texts that are too long for the others. */
+  readonly longModel?: string;
   /** The parameters that the recipe has. */
   readonly defaults: ParameterValues;
   /** The small model hardly learns at the usual one's rate. */
@@ -151,6 +153,7 @@ export const RECIPES: Readonly<Record<RecipeName, Recipe>> = {
       usualWeights: 279e6,
       small: "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
     },
+    longModel: "answerdotai/ModernBERT-base",
     defaults: { epochs: 3, learningRate: 5e-5, batchSize: 16, maxLength: 512, validationPercent: 10 },
     smallModelDefaults: { learningRate: 1e-4 },
   },

@@ -48,7 +48,9 @@ export interface RecipeReport {
   readonly damaged?: number;
   /** Compares `after` with `head`. */
   readonly headVerdict?: keyof typeof HEAD_VERDICTS;
-  /** The step whose weights were delivered. Step 0 is the linear head. */
+  /** The step at which the training ended early, because its loss stayed infinite or NaN. */
+  readonly divergedStep?: number;
+  /** The step whose weights were delivered. Step 0 is the linear head, or else the adapter from which the run started. */
   readonly deliveredStep?: number;
   /** The scores on the validation rows, which chose that step. */
   readonly validation?: {
@@ -68,7 +70,13 @@ export type RecipeSample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], strin
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 /** Reads the keys that older reports lack. One that is malformed is left out. */
-function selectionOf({ headVerdict, deliveredStep, validation, confusions }: Partial<RecipeReport>) {
+function selectionOf({
+  headVerdict,
+  deliveredStep,
+  divergedStep,
+  validation,
+  confusions,
+}: Partial<RecipeReport>) {
   const hasCurve =
     (validation?.metric === "accuracy" || validation?.metric === "loss") &&
     Array.isArray(validation.curve) &&
@@ -76,6 +84,7 @@ function selectionOf({ headVerdict, deliveredStep, validation, confusions }: Par
   return {
     ...(headVerdict && Object.keys(HEAD_VERDICTS).includes(headVerdict) && { headVerdict }),
     ...(isCount(deliveredStep) && { deliveredStep }),
+    ...(isCount(divergedStep) && { divergedStep }),
     ...(hasCurve && {
       validation: {
         metric: validation.metric,
@@ -96,13 +105,19 @@ function selectionOf({ headVerdict, deliveredStep, validation, confusions }: Par
 }
 
 /** Says which weights the result has, if validation rows chose them. */
-export function describeDelivered({ deliveredStep, validation, rows }: RecipeReport): string | undefined {
+export function describeDelivered(report: RecipeReport): string | undefined {
+  const { deliveredStep, divergedStep, validation, rows } = report;
   if (deliveredStep === undefined || validation === undefined || !rows.validation) return undefined;
   const which =
     deliveredStep === 0
-      ? "The linear head"
+      ? report.headVerdict
+        ? "The linear head"
+        : "The earlier model"
       : `The checkpoint of step ${deliveredStep} of ${validation.curve.at(-1)?.step}`;
-  return `${which} scored best on ${counted(rows.validation, "validation row")}, and is the result.`;
+  const end = divergedStep
+    ? ` Training ended at step ${divergedStep}, because its loss stayed infinite or NaN.`
+    : "";
+  return `${which} scored best on ${counted(rows.validation, "validation row")}, and is the result.${end}`;
 }
 
 /** Returns undefined for anything but a report of this version, as an edited recipe may write. */

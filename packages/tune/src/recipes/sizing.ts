@@ -38,8 +38,12 @@ function gpuGigabytes(
 ): number {
   const billions = weights / 1e9;
   if (recipe.name !== "chat")
-    // Weights, gradients and Adam's moments, and the activations of 16 rows.
-    return Math.ceil(1 + 18 * billions + 18 * Math.sqrt(billions) * Math.max(0.5, maxLength / 512));
+    // Weights, gradients and Adam's moments, and the activations of up to 16 rows. Long rows go fewer at a time.
+    return Math.ceil(
+      1 +
+        18 * billions +
+        18 * Math.sqrt(billions) * Math.max(0.5, Math.min(1, maxLength / 512), maxLength / 8192),
+    );
   // The embeddings, which grow with the model's width, are never quantized.
   const frozen = bits === 4 ? 0.56 * billions + 0.7 * Math.sqrt(billions) : 2.1 * billions;
   // Logits dominate the rest, and the smallest models have small vocabularies.
@@ -67,10 +71,13 @@ export function gpusOf({ gpu, offered }: SizingRequest): {
   };
 }
 
+export const fitsGpu = (request: SizingRequest, model: SizedModel): boolean =>
+  gpusOf(request).fits(gpuGigabytes(request, model));
+
 /** Returns the parameters, with 4 bits for a language model that fits no wanted GPU in 16. */
 export function withFittingBits(request: SizingRequest, model: SizedModel): ParameterValues {
   const { parameters, areBitsFixed } = request;
-  const isTooLarge = !gpusOf(request).fits(gpuGigabytes(request, model));
+  const isTooLarge = !fitsGpu(request, model);
   // A small model's memory is nearly all activations, which quantizing does not shrink.
   return isTooLarge && parameters.bits && !areBitsFixed && model.weights > 1e9
     ? { ...parameters, bits: 4 }

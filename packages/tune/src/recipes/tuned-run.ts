@@ -1,5 +1,6 @@
 /** What a later recipe needs to know of a run that has tuned a model. The files come from a provider, so each is checked. */
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
+import { FILE_FORMATS, type ReadOptions } from "../dataset/fields.ts";
 import { type Columns, type DataKind, ROLES } from "../dataset/roles.ts";
 import type { TextRow } from "../dataset/rows.ts";
 import { parseRecipeReport, parseRecipeSamples, RECIPE_RESULT } from "./report.ts";
@@ -13,6 +14,13 @@ export const TUNED_FILES: readonly string[] = [
 ];
 export const MAX_TUNED_FILE_BYTES = 64 * 2 ** 20;
 
+export interface Reading extends Pick<ReadOptions, "encoding" | "sheet" | "format"> {
+  /** The file's columns. */
+  readonly names: readonly string[];
+  /** The file had no header. */
+  readonly isPositional: boolean;
+}
+
 export interface TunedRun {
   readonly id: string;
   readonly name: string;
@@ -20,6 +28,10 @@ export interface TunedRun {
   readonly kind: DataKind;
   /** The roles of the training's columns. Older results do not have them. */
   readonly columns: Columns | undefined;
+  /** How the training's file was read. Older results do not say. */
+  readonly reading?: Reading | undefined;
+  /** A classifier's labels, or none if the result does not list them. */
+  readonly labels: readonly string[];
   readonly heldOut: readonly TextRow[];
   /** How many rows the training held out. An older result has only its samples of them. */
   readonly heldOutCount: number;
@@ -27,13 +39,24 @@ export interface TunedRun {
   readonly system: string | undefined;
 }
 
-function parsed(text = "") {
+/** Returns undefined for anything but JSON. */
+export function parsed(text = "") {
   try {
     return JSON.parse(text);
   } catch {
     return undefined;
   }
 }
+
+const textsIn = (list: unknown): string[] => (Array.isArray(list) ? list.map(String) : []);
+
+const readingIn = ({ encoding, sheet, format, names, isPositional }: Record<string, unknown>): Reading => ({
+  encoding: typeof encoding === "string" ? encoding : undefined,
+  sheet: typeof sheet === "string" ? sheet : undefined,
+  format: FILE_FORMATS.find((known) => known === format),
+  names: textsIn(names),
+  isPositional: isPositional === true,
+});
 
 function rowsIn(lines = ""): TextRow[] {
   const isTurn = (turn?: { role?: unknown; content?: unknown }): boolean =>
@@ -88,7 +111,8 @@ export function tunedRunOf(
       hint: "Try again on the machine that started that run.",
     });
   const { kind } = report;
-  const stored = parsed(texts.get(RECIPE_RESULT.dataset))?.input?.columns;
+  const dataset = parsed(texts.get(RECIPE_RESULT.dataset));
+  const stored = dataset?.input?.columns;
   const roles = ROLES.filter((role) => typeof stored?.[role] === "string");
   const own = rowsIn(texts.get(RECIPE_RESULT.heldOut));
   return {
@@ -97,6 +121,8 @@ export function tunedRunOf(
     spec,
     kind,
     columns: roles.length > 0 ? Object.fromEntries(roles.map((role) => [role, stored[role]])) : undefined,
+    reading: dataset?.reading ? readingIn(dataset.reading) : undefined,
+    labels: textsIn(dataset?.labels),
     heldOut: own.length > 0 ? own : sampleRows(kind, texts.get(RECIPE_RESULT.samples)),
     heldOutCount: report.rows.heldOut,
     system: commonSystemMessage(own),

@@ -12,7 +12,9 @@ const exchange = (prompt: string, answer: string) => [
 
 describe("an unused column", () => {
   const asked = async (make: (n: number) => object) =>
-    (await check(records(make))).questions.map(({ about, columns }) => `${about} ${columns}`);
+    (await check(records(make))).questions.flatMap(({ about, columns }) =>
+      columns.length > 0 ? `${about} ${columns}` : [],
+    );
   const review = (n: number) => ({ text: `Review number ${n}`, label: n % 2 ? "good" : "bad" });
   const pair = (n: number) => ({ prompt: `Say ${n}, please`, answer: `It is ${n}` });
 

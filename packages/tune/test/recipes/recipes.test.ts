@@ -134,7 +134,7 @@ describe("a model", () => {
   it("needs no answer from the Hub if it is a default, but heeds a refusal", async () => {
     const silent = { request: () => Promise.reject(new TypeError("Failed to fetch")) };
     for (const recipe of Object.values(RECIPES))
-      assert.match((await lookUpModel(recipe, recipe.models.small, silent)).commit, /^[0-9a-f]{40}$/);
+      assert.match((await lookUpModel(recipe, recipe.models.small, silent)).commit ?? "", /^[0-9a-f]{40}$/);
     for (const name of ["org/m", `${chat.models.small}@v2`, RECIPES["image-classifier"].models.small])
       await assert.rejects(lookUpModel(chat, name, silent), /does not answer/);
     await assert.rejects(lookUpModel(chat, chat.models.small, hub({}, 401)), /does not exist/);

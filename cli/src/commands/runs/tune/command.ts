@@ -11,6 +11,7 @@ export const tuneCommand = (runOptions: NonNullable<CommandDefinition["options"]
   examples: [
     "dekuper tune support.jsonl --model HuggingFaceTB/SmolLM2-135M-Instruct",
     "dekuper tune tickets.csv --text Subject --label Team --gpu 2",
+    "dekuper tune february.csv --model january",
     "dekuper tune photos --eject my-task",
   ],
   options: [

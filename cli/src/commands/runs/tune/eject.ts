@@ -23,7 +23,19 @@ export async function eject(
   );
   if ((await readdir(folder)).length > 0) throw refuse("is not empty");
   const taskPath = join(folder, "task.yaml");
-  const { gpu: _, cpu, memory, storage, workers, duration, budget, image, name, ...others } = flags;
+  const {
+    gpu: _,
+    start: __,
+    cpu,
+    memory,
+    storage,
+    workers,
+    duration,
+    budget,
+    image,
+    name,
+    ...others
+  } = flags;
   try {
     const { task, data } = await prepareRecipe(context, path, flags, folder);
     const options = {

@@ -9,6 +9,7 @@ import type { Shell } from "../../../task/secret-references.ts";
 import { formatRunCommand } from "../../../task/typed-task.ts";
 import type { RunFlags } from "../run.ts";
 import { recipeOptions } from "./options.ts";
+import type { StartFolder } from "./start-folder.ts";
 
 type ValueFlag =
   | ParameterName
@@ -30,15 +31,22 @@ type ValueFlag =
 export interface TuneFlags extends RunFlags, Readonly<Partial<Record<ValueFlag, string>>> {
   readonly skipBadRows?: boolean;
   readonly combineLabels?: boolean;
+  readonly mergeLabels?: boolean;
   readonly check?: boolean;
   readonly eject?: string;
+  /** What `model` names, if that is on this machine. */
+  readonly start?: StartFolder | undefined;
 }
 
 const OWN_FLAGS = recipeOptions.flatMap((option) => {
   if (typeof option === "string") return [];
   const [flag = ""] = option[0].split(" ");
   const key = flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-  return { flag, key: key as ValueFlag | "skipBadRows" | "combineLabels", hasValue: flag !== option[0] };
+  return {
+    flag,
+    key: key as ValueFlag | "skipBadRows" | "combineLabels" | "mergeLabels",
+    hasValue: flag !== option[0],
+  };
 });
 
 function oneOf<Name extends string>(flag: string, names: readonly Name[], value?: string): Name | undefined {
@@ -60,6 +68,8 @@ export function dataOptionsOf(flags: TuneFlags): DataOptions {
     format: oneOf("--format", FILE_FORMATS, flags.format),
     ignore: flags.ignore?.split(",").flatMap((name) => name.trim() || []),
     combinesLabels: flags.combineLabels,
+    mergesLabels: flags.mergeLabels,
+    earlier: flags.start?.earlier,
     encoding,
     sheet,
     where,

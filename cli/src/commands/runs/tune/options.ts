@@ -1,12 +1,15 @@
 /** The options that `dekuper tune` has beside those of `dekuper run`. */
 export const recipeOptions = [
   "Recipe:",
-  ["--model <name>", "base model on Hugging Face, as ORG/NAME (default: chosen for the data and the GPUs)"],
+  [
+    "--model <name>",
+    "model to start from: ORG/NAME on Hugging Face, an earlier run or a folder (default: chosen for the data and the GPUs)",
+  ],
   ["--recipe <name>", "chat, text-classifier or image-classifier (default: chosen by the columns)"],
   ["--epochs <count>", "passes over the training rows"],
   ["--learning-rate <rate>", "peak learning rate"],
   ["--batch-size <rows>", "rows in each step, on all GPUs together"],
-  ["--max-length <tokens>", "truncate longer rows"],
+  ["--max-length <tokens>", "truncate longer rows (default: chosen for the rows and the model)"],
   ["--lora-rank <rank>", "rank of a language model's adapter"],
   ["--bits <bits>", "16, or 4 to quantize a language model (default: 4 if it does not fit in 16)"],
   ["--validation-percent <percent>", "training rows that choose the best checkpoint; 0 delivers the last"],
@@ -23,6 +26,7 @@ export const recipeOptions = [
   ["--format <name>", "table, headerless, lines or prose (default: judged by the content)"],
   ["--sheet <name>", "the sheet of a workbook"],
   ["--combine-labels", "make each combination of several labels a label of its own"],
+  ["--merge-labels", "make one label of those that differ only in case or spacing"],
   ["--encoding <name>", "the file's encoding, such as windows-1252 (default: UTF-8 or UTF-16)"],
   ["--skip-bad-rows", "train on the other rows if some cannot be used"],
 ] as const;

@@ -37,19 +37,21 @@ function describeRow(row: CheckedData["preview"][number]): string {
   return fitted(input, ROW_WIDTH - displayWidth(end)) + end;
 }
 
-/** A text of several lines begins below its name. */
-const describeExample = (row: CheckedData["preview"][number]): string =>
-  exampleOf(row)
-    .map(
-      ({ name, text, isLearned }) =>
-        `[${name}${isLearned ? ", learned" : ""}]${text.includes("\n") ? "\n" : " "}${text}`,
-    )
-    .join("\n");
+/** Shows a first row, and one that is cut if there is any. A text of several lines begins below its name. */
+export function exampleField({ preview }: CheckedData, maxLength?: number): Field {
+  const examples = preview.map((row) => exampleOf(row, maxLength));
+  const lines = (examples.find((parts) => parts.some(({ isCut }) => isCut)) ?? examples[0])?.map(
+    ({ name, text, isLearned }) =>
+      `[${name}${isLearned ? ", learned" : ""}]${text.includes("\n") ? "\n" : " "}${text}`,
+  );
+  return ["example", lines?.join("\n")];
+}
 
-function describeRows({ rows, ownSplit, excluded }: CheckedData): string {
+function describeRows({ rows, ownSplit, excluded, overlap }: CheckedData): string {
   return [
     `${formatCount(rows.training)} to train on`,
     `${formatCount(rows.heldOut)} held out${ownSplit ? ` (your ${ownSplit} rows)` : ""}`,
+    overlap > 0 ? `${formatCount(overlap)} left out as copies of those` : [],
     excluded > 0 ? `${formatCount(excluded)} left out by --where` : [],
     rows.bad > 0 ? `${formatCount(rows.bad)} bad` : [],
   ]
@@ -74,6 +76,5 @@ export function dataFields(data: CheckedData): Field[] {
     ["rows", describeRows(data)],
     ["labels", counts.join(", ") || undefined],
     ["preview", preview.slice(0, SHOWN_ROWS).map(describeRow).join("\n") || undefined],
-    ["example", preview[0] && describeExample(preview[0])],
   ];
 }

@@ -1,7 +1,7 @@
 import { basename, join, resolve } from "node:path";
 import type { LocalRun } from "@dekuper/client/internal/runs";
 import { DekuperError, isRemote, parseGpu } from "@dekuper/protocol";
-import { changesSince, parametersOf, recipeFor } from "@dekuper/tune/recipes";
+import { changesSince, describeLongRows, parametersOf, recipeFor } from "@dekuper/tune/recipes";
 import { parseFlagValue } from "../../../base/arguments.ts";
 import type { CommandContext } from "../../../context/context.ts";
 import type { CommandResult, Handler } from "../../../context/handler.ts";
@@ -16,27 +16,39 @@ import { eject } from "./eject.ts";
 import { formatTuneCommand, parametersIn, recipeFlagsOf, type TuneFlags } from "./flags.ts";
 import { formerReadingOf } from "./older-formats/former-reading.ts";
 import { prepareRecipe, requireGoodData } from "./prepare.ts";
-import { dataFields } from "./preview.ts";
+import { dataFields, exampleField } from "./preview.ts";
 import { clearStagingFolders, createStagingFolder } from "./staging.ts";
+import { findStartFolder } from "./start-folder.ts";
 
 /** Such a file is never written. Its path makes the data's folder the run's project, and ties `--resume` to the data. */
 const taskPathFor = (path: string): string => `${resolve(path)}.task.yaml`;
+
+const withStart = async (context: CommandContext, flags: TuneFlags): Promise<TuneFlags> => ({
+  ...flags,
+  start: await findStartFolder(context, flags.model),
+});
 
 /** `dekuper tune DATA`: turns the data into a recipe's task folder, and runs that like any other task. */
 export const tune: Handler<TuneFlags> = async (context, [path = ""], flags) => {
   parseFlagValue("--gpu", () => parseGpu(flags.gpu ?? 0));
   if (flags.check) {
-    const data = await requireGoodData(context, path, flags);
-    parametersOf(recipeFor(data.kind, data.language), flags); // throws for a bad setting
+    const data = await requireGoodData(context, path, await withStart(context, flags));
+    const { maxLength } = parametersOf(recipeFor(data.kind, data.language), flags);
+    const isFixed = flags.maxLength !== undefined;
+    const long = maxLength && describeLongRows(data.tokenPercentiles, maxLength);
+    if (long)
+      context.out.warn(
+        `${long} ${isFixed ? "The rest is cut off." : "A launch raises that limit if the model reads more, and otherwise cuts them."}`,
+      );
     return {
       json: { data },
       print: (out) => {
-        printFields(out, dataFields(data));
+        printFields(out, [...dataFields(data), exampleField(data, isFixed ? maxLength : undefined)]);
         out.next(formatTuneCommand(path, flags, context.env));
       },
     };
   }
-  if (flags.eject !== undefined) return eject(context, path, flags, flags.eject);
+  if (flags.eject !== undefined) return eject(context, path, await withStart(context, flags), flags.eject);
   const folder = await createStagingFolder(context, taskPathFor(path));
   try {
     return await launch(context, path, flags, folder);
@@ -60,12 +72,16 @@ async function launch(
   const earlier = resumed?.launched?.spec.env;
   Object.assign(flags, await formerReadingOf(context, path, flags, earlier));
   // Defaults may have changed since that run, and so may the model's main branch.
-  const isSameModel = earlier?.MODEL !== undefined && (flags.model ?? earlier.MODEL) === earlier.MODEL;
-  const pinned = {
+  const isSameModel =
+    earlier?.MODEL !== undefined &&
+    !earlier.START_VERSION &&
+    (flags.model ?? earlier.MODEL) === earlier.MODEL;
+  const pinned = await withStart(context, {
     ...parametersIn(earlier ?? {}),
     ...flags,
     ...(isSameModel && { model: `${earlier.MODEL}@${earlier.MODEL_REVISION}` }),
-  };
+  });
+  if (pinned.start) Object.assign(flags, { model: pinned.start.address });
   const { task, data } = await prepareRecipe(context, path, pinned, folder, earlier !== undefined);
   const changes = earlier
     ? changesSince(earlier, withEnvFlags(task, flags.env ?? [], context.env).env as typeof task.env)

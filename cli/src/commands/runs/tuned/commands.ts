@@ -55,7 +55,10 @@ export function tunedModelCommands(
       options: [
         "Export:",
         ["--format <name>", "merged, or gguf with a Modelfile for Ollama (default: merged)"],
-        ["--quantize <type>", "type of a GGUF file: q8_0, q6_k, q5_k_m, q4_k_m, bf16 or f16 (default: q8_0)"],
+        [
+          "--quantize <type>",
+          "type of a GGUF file: q8_0, q6_k, q5_k_m, q4_k_m, bf16, f16 or f32 (default: q8_0, or more bits if that answers differently)",
+        ],
         systemOption,
         [
           "--publish <repository>",

@@ -56,6 +56,14 @@ async function readTexts(
   });
 }
 
+/** `typed` is what the user calls the run. Throws `WRONG_STATE`. */
+export function requireSuccess({ end, isActive }: RunOverview, typed: string): void {
+  if (end ? end.kind !== "succeeded" : isActive)
+    throw new DekuperError("WRONG_STATE", end ? `${typed} did not succeed.` : `${typed} has not finished.`, {
+      hint: end ? `\`dekuper show ${typed}\` says why.` : `\`dekuper attach ${typed}\` waits for it.`,
+    });
+}
+
 /** Finds the run that has tuned a model. `typed` selects it in a later command. Throws `WRONG_STATE`, `USAGE` or `INPUT_MISSING`. */
 export async function findTunedRun(
   context: CommandContext,
@@ -65,11 +73,8 @@ export async function findTunedRun(
   const session = await context.session();
   const run = await findRun(session, text);
   const typed = await unambiguousRunName(session, run);
-  const { end, local, order, leases, consumer } = run;
-  if (end ? end.kind !== "succeeded" : run.isActive)
-    throw new DekuperError("WRONG_STATE", end ? `${typed} did not succeed.` : `${typed} has not finished.`, {
-      hint: end ? `\`dekuper show ${typed}\` says why.` : `\`dekuper attach ${typed}\` waits for it.`,
-    });
+  const { local, order, leases, consumer } = run;
+  requireSuccess(run, typed);
   const texts = await readTexts(context, run);
   if (texts === undefined)
     throw new DekuperError(

@@ -102,10 +102,11 @@ export async function followUpResultOf({
   outputPath,
   statement,
 }: Pick<Delivery, "outputPath" | "statement">): Promise<FollowUpResult | undefined> {
-  if (statement.outcome !== "Success") return undefined;
+  const isSuccess = statement.outcome === "Success";
   const folder = join(outputPath, "..");
   const predictions = parsePredictReport(await readResultText(folder, FOLLOW_UP_RESULT.predictReport));
-  if (predictions !== undefined) return predictionsOf(predictions, folder);
+  if (predictions !== undefined && isSuccess) return predictionsOf(predictions, folder);
   const exported = parseExportReport(await readResultText(folder, FOLLOW_UP_RESULT.exportReport));
-  return exported && exportOf(exported, folder);
+  // An export that answers differently fails, and its scores say why.
+  return exported && (isSuccess || exported.verdict === "different") ? exportOf(exported, folder) : undefined;
 }
