@@ -12,6 +12,7 @@ export {
   parsePredictReport,
   predictWarningsOf,
 } from "../recipes/follow-up-report.ts";
+export { describeLongRows } from "../recipes/length-limit.ts";
 export { planRecipe } from "../recipes/plan.ts";
 export { type PredictionRows, writePredictionRows } from "../recipes/prediction-rows.ts";
 export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "../recipes/recipe-task.ts";
@@ -33,6 +34,13 @@ export {
   type RecipeSample,
   VERDICTS,
 } from "../recipes/report.ts";
+export {
+  CONFIG_FILES,
+  MODEL_FILE,
+  START_FOLDER,
+  type StartModel,
+  startModelOf,
+} from "../recipes/start-model.ts";
 export {
   isClassifier,
   MAX_TUNED_FILE_BYTES,

@@ -221,9 +221,9 @@ describe("the user's own test rows", () => {
     );
   });
 
-  it("get a warning if they are trained on too, and their faults name their file", async () => {
+  it("are left out of the training rows, and their faults name their file", async () => {
     const data = await check(jsonl(...rows("a", 20)), { test: file("b.csv", `${csv("a", 2)}c,new\n,none`) });
-    assert.match(String(data.warnings), /have 2 of the 3 held-out inputs.*cannot be learned: "c"/);
+    assert.match(String(data.warnings), /Leaving out 2 training rows.*cannot be learned: "c"/);
     assert.match(String(objectionTo(data)), /line 5 of b\.csv: the label is empty/);
     await assert.rejects(
       check(jsonl(...rows("a", 20)), { test: file("b.csv", "text\nx") }),
