@@ -1,11 +1,12 @@
 /** Resolves command-line arguments that may name a sweep or a job array. Names follow the same rule as in `findRun`. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
-import { isGroup, NameOfGroup } from "@dekuper/client/internal/runs";
+import { isGroup } from "@dekuper/client/internal/runs";
+import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import type { CommandResult, Handler } from "../context/handler.ts";
 import type { Session } from "../context/session.ts";
-import { findRun, withAllowancePrefix } from "./find-run.ts";
+import { findRunOrGroup, withAllowancePrefix } from "./find-run.ts";
 
 /** Finds what each argument means. Without arguments, that is the newest run. */
 export async function findRunsOrGroups(
@@ -14,12 +15,7 @@ export async function findRunsOrGroups(
 ): Promise<(RunOverview | RunGroup)[]> {
   const wanted = texts.length === 0 ? [""] : texts;
   const runs = await session.dekuper.account.listAll({ texts: wanted });
-  const finding = wanted.map((text) =>
-    findRun(session, text, runs).catch((error: unknown) =>
-      error instanceof NameOfGroup ? error.group : Promise.reject(error),
-    ),
-  );
-  return Promise.all(finding);
+  return Promise.all(wanted.map((text) => findRunOrGroup(session, text, runs)));
 }
 
 /** Returns each run once, with each group replaced by the runs that `runsOf` picks from it. */
@@ -52,6 +48,8 @@ export type GroupHandler<Options = Record<never, never>> = (
 export const orGroup =
   <Options>(ofRun: Handler<Options>, ofGroup: GroupHandler<Options>): Handler<Options> =>
   (context, args, options) =>
-    ofRun(context, args, options).catch((error: unknown) =>
-      error instanceof NameOfGroup ? ofGroup(context, error.group, args, options) : Promise.reject(error),
-    );
+    ofRun(context, args, options).catch(async (error: unknown) => {
+      if (!isDekuperError(error, "NOT_FOUND") || error.details.group === undefined) throw error;
+      const found = await findRunOrGroup(await context.session(), args[0] ?? "");
+      return isGroup(found) ? ofGroup(context, found, args, options) : Promise.reject(error);
+    });

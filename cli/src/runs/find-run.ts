@@ -5,12 +5,12 @@
  */
 
 import { basename, isAbsolute, relative, resolve, sep } from "node:path";
-import type { RunOverview } from "@dekuper/client";
+import type { RunGroup, RunOverview } from "@dekuper/client";
 import { requireNotSuperseded } from "@dekuper/client/internal/progress";
 import {
   describeWait,
+  isGroup,
   type LocalRun,
-  NameOfGroup,
   type Namesake,
   otherProjectOf,
 } from "@dekuper/client/internal/runs";
@@ -31,13 +31,22 @@ export async function findRun(
   text: string,
   runs?: readonly RunOverview[],
 ): Promise<RunOverview> {
-  const run = await lookUpRun(session, text, runs).catch((error: unknown) => {
-    const [member] = error instanceof NameOfGroup ? error.group.members : [];
-    if (member !== undefined) remarkOnOtherProject(session, member.run, text);
-    throw error;
-  });
+  const run = await session.dekuper.find(text, { among: pickerFor(session, text), runs });
   if (!/^0x[0-9a-f]{4}/i.test(text)) remarkOnOtherProject(session, run);
   return run;
+}
+
+/** Like `findRun`, but a name may mean a group. */
+export async function findRunOrGroup(
+  session: Session,
+  text: string,
+  runs?: readonly RunOverview[],
+): Promise<RunOverview | RunGroup> {
+  const found = await session.dekuper.findRunOrGroup(text, { among: pickerFor(session, text), runs });
+  const run = isGroup(found) ? found.members[0]?.run : found;
+  if (run !== undefined && !/^0x[0-9a-f]{4}/i.test(text))
+    remarkOnOtherProject(session, run, isGroup(found) ? text : run.name);
+  return found;
 }
 
 /** Returns the folder of a run's project, for display, unless the user is in that project. */
@@ -66,8 +75,8 @@ export function remarkOnOtherProject(session: Session, run: RunOverview, name = 
   if (folder !== undefined) session.remark?.(`${name} belongs to the project in ${folder}.`);
 }
 
-function lookUpRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
-  const among = (called: readonly RunOverview[]): RunOverview | undefined => {
+function pickerFor(session: Session, text: string) {
+  return (called: readonly RunOverview[]): RunOverview | undefined => {
     const { startedIn: here = "" } = originHere();
     const scores = called.map(({ local }) => folderMatchScore(local?.origin ?? {}, here));
     const best = called.filter((_, at) => scores[at] === Math.max(...scores));
@@ -81,7 +90,6 @@ function lookUpRun(session: Session, text: string, runs?: readonly RunOverview[]
       hint: "Nothing was done. Give the id of the one that you mean.",
     });
   };
-  return session.dekuper.find(text, { among, runs });
 }
 
 const POLL_INTERVAL_MS = 250;
@@ -171,7 +179,10 @@ export async function unambiguousRunName(
   run: RunOverview,
   runs?: readonly RunOverview[],
 ): Promise<string> {
-  const meant = await lookUpRun(session, runNameOrId(run), runs).catch(() => undefined);
+  const text = runNameOrId(run);
+  const meant = await session.dekuper
+    .find(text, { among: pickerFor(session, text), runs })
+    .catch(() => undefined);
   return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
 }
 

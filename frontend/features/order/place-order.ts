@@ -1,13 +1,14 @@
 import type { Dekuper, RunOptions } from "@dekuper/client";
 import type { IfRunningChoice, PlannedTrial } from "@dekuper/client/internal/runs";
-import { trialsOf } from "@dekuper/client/internal/tasks";
+import { taskOfTrial, trialsOf } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
 import { withoutStaleOriginals } from "../draft/recipe.ts";
 import { readEncryptedDraft, storeEncryptedDraft } from "../draft/sealed-drafts.ts";
+import { withSecretsExtracted } from "../draft/secrets.ts";
 
-type Submission = Parameters<Dekuper["propose"]>[0];
+type Submission = Parameters<Dekuper["submit"]>[0][number];
 
 export interface OrderPrompts
   extends Required<
@@ -29,12 +30,14 @@ export function submissionsOf(
   draft: Draft,
   { sealed, trust, signal }: Pick<RunOptions, "trust" | "signal"> & { readonly sealed?: Hex } = {},
 ): [Submission, ...Submission[]] {
-  const { name } = taskFileOf(draft);
+  const file = taskFileOf(withSecretsExtracted(draft));
+  const { name } = file;
   return trialsOf(sweepsOf(draft)).map((values, at): Submission => {
     const trial = sweepsOf(draft).length > 0 ? { sweep: name, number: at + 1, values } : undefined;
     return {
       origin: { project: name, draft: sealed },
       trial,
+      file: trial && taskOfTrial(file, trial.number, values),
       load: (access, salt) => loadDraft(access, draft, { trial: trial?.number, salt, trust, signal }),
     };
   }) as [Submission];
@@ -69,9 +72,7 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
     (await dekuper.account.list()).some((run) => run.sweep === sweep);
   const { trial } = submissions[0];
   const { sweep } =
-    trial && (await hasHistory(trial.sweep))
-      ? await dekuper.proposeSweep(submissions, { trust, signal })
-      : {};
+    trial && (await hasHistory(trial.sweep)) ? await dekuper.propose(submissions, { trust, signal }) : {};
   const kept = sweep?.trials.filter(({ action }) => action === "keep") ?? [];
   const handles = await dekuper.submit(submissions, {
     ...runOptionsOf(draft),

@@ -6,6 +6,7 @@ import {
 } from "@dekuper/client/internal/run-records";
 import { decodeRecord, encodeRecord, isUnreadableRecord } from "@dekuper/client/internal/storage";
 import type { Address, Hex } from "viem";
+import { browserGroupStore } from "./browser-groups.ts";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { legacyStopRequestOf, readLegacyRecords } from "./older-formats/run-stores.ts";
 import { reportProblem, withBrowserHint } from "./storage-problems.ts";
@@ -62,6 +63,7 @@ export function browserRunRecordStore(registry: Address): Host["store"] {
       const all = readable([...(await readReleased()), ...own, ...inMemory.values()], isStrict);
       return [...new Map(all.map((record) => [record.id, record])).values()];
     },
+    groups: browserGroupStore(registry),
     notesOf: legacyStopRequestOf,
     outcomes: {
       load: async () => {

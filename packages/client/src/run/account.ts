@@ -16,6 +16,8 @@ import { runName } from "../model/keys.ts";
 import type { OutcomeSource } from "../model/lease-outcome.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
+import { GroupRecords } from "./groups/group-records.ts";
+import { withUntouchedMembers } from "./groups/member-store.ts";
 import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
 import { hasRemoteController, withControllerLocks } from "./managed/control.ts";
@@ -78,11 +80,13 @@ export class Account {
   /** Missing if the host cannot act for other keys. */
   readonly allowances: Allowances | undefined;
   readonly controllers: Controllers;
+  readonly groups: GroupRecords;
   #checked: Promise<void> | undefined;
 
   /** If `access` is another instance of the same account, the two share their allowances and controllers. */
   constructor(host: Host, signers: Account["signers"], access?: AllowanceAccess | Account) {
-    this.host = withControllerLocks(host);
+    this.host = withControllerLocks({ ...host, store: withUntouchedMembers(host.store) });
+    this.groups = access instanceof Account ? access.groups : new GroupRecords(this.host);
     this.signers = signers;
     const lock = () => host.locks.take(`allowances ${addressOf(signers[0])}`);
     const check = () => this.check();
@@ -301,7 +305,8 @@ export class Account {
     );
   }
 
-  async #join(records: RunRecord[], ordered: readonly ConsumerOrders[]): Promise<InternalOverview[]> {
+  async #join(stored: RunRecord[], ordered: readonly ConsumerOrders[]): Promise<InternalOverview[]> {
+    const records = await this.groups.withMemberships(stored);
     const known = new Set(records.flatMap((record) => [record.id, ...ordersIn(record)]));
     for (const { key, tasks } of ordered)
       for (const task of tasks) {

@@ -4,9 +4,9 @@ import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
 import type { AccountView } from "./account-view.ts";
-import { admit, propose, proposeSweep } from "./admission.ts";
+import { admit, propose } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
-import { isGroup, NameOfGroup, pickRunOrGroup, type RunGroup } from "./groups/group.ts";
+import { isGroup, pickRunOrGroup, type RunGroup, singleRunNeededError } from "./groups/group.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
 import { LocalRuns } from "./local-runs.ts";
@@ -14,7 +14,6 @@ import { type InternalOverview, overviewOf, type RunOverview } from "./overview.
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
 import type { Origin } from "./record.ts";
-import { admitRoles, proposeRoles } from "./roles/admission.ts";
 import { GroupHandle } from "./roles/group-handle.ts";
 import { RunHandle } from "./run-handle.ts";
 import { findNewestSavedWork, projectRunsNamed } from "./saved-work.ts";
@@ -22,6 +21,11 @@ import type { RunSelection } from "./selection.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, reportMessage, type Submission } from "./submission.ts";
 import { findUnfetchedResults, type UnfetchedResult } from "./unfetched.ts";
+
+interface FindOptions {
+  readonly among?: Parameters<typeof findRunByNameOrId>[2];
+  readonly runs?: readonly RunOverview[] | undefined;
+}
 
 /**
  * Launches, lists and attaches to an account's runs on one market. Get an instance from `connect`. The CLI and the web app
@@ -55,34 +59,14 @@ export class Dekuper {
     throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
   }
 
-  /** Returns the providers and the price that a task would get, without ordering it. */
-  async propose(submission: Submission, options: RunOptions = {}, trials = 1): Promise<Proposal> {
+  /** Returns the providers and the price that a task would get, without ordering it. A group has a submission for each member. */
+  async propose(
+    submission: Submission | readonly Submission[],
+    options: RunOptions = {},
+    trials = 1,
+  ): Promise<Proposal> {
     await this.fullAccount.check();
-    return propose(this.fullAccount, submission, options, trials);
-  }
-
-  /** @internal Like `propose`, for the trials of a sweep. */
-  async proposeSweep(submissions: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
-    await this.fullAccount.check();
-    return proposeSweep(this.fullAccount, submissions, options);
-  }
-
-  /** @internal Like `propose`, for the replicas of a task with roles. */
-  async proposeRoles(replicas: readonly Submission[], options: RunOptions = {}): Promise<Proposal> {
-    await this.fullAccount.check();
-    return proposeRoles(this.fullAccount, replicas, options);
-  }
-
-  /** @internal Like `start`, for the replicas of a task with roles. */
-  async startRoles(
-    replicas: readonly Submission[],
-    options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
-  ): Promise<RunHandle> {
-    await this.fullAccount.check();
-    const group = this.#own(await admitRoles(this.fullAccount, replicas, options));
-    options.onSubmitted?.(group);
-    if (group.admission.isNew) await group.start();
-    return group;
+    return propose(this.fullAccount, [submission].flat(), options, trials);
   }
 
   /** Records one task or the trials of a sweep, and returns without ordering them. Each run's supervisor sends its order. */
@@ -93,14 +77,14 @@ export class Dekuper {
   }
 
   /**
-   * Submits one task, and returns once it has a provider. With `wait`, it also returns once the run is waiting for a
+   * Submits one task or its replicas, and returns once it has a provider. With `wait`, it also returns once the run is waiting for a
    * provider. With `managed`, it returns once the controller is running.
    */
   async start(
-    submission: Submission,
+    submission: Submission | readonly Submission[],
     options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
   ): Promise<RunHandle> {
-    const [run] = (await this.submit([submission], options)) as [RunHandle];
+    const [run] = (await this.submit([submission].flat(), options)) as [RunHandle];
     options.onSubmitted?.(run);
     const machine = run.admission.proposal?.warm?.run.local;
     try {
@@ -127,25 +111,22 @@ export class Dekuper {
   }
 
   /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. For a sweep, use `findGroup`. */
-  async find(
-    text: string,
-    {
-      among,
-      runs,
-    }: { among?: Parameters<typeof findRunByNameOrId>[2]; runs?: readonly RunOverview[] | undefined } = {},
-  ): Promise<RunOverview> {
+  async find(text: string, options: FindOptions = {}): Promise<RunOverview> {
+    const found = await this.findRunOrGroup(text, options);
+    if (isGroup(found)) throw singleRunNeededError(found);
+    return found;
+  }
+
+  /** @internal Like `find`, but a name may mean a group. */
+  async findRunOrGroup(text: string, { among, runs }: FindOptions = {}): Promise<RunOverview | RunGroup> {
     const account = this.fullAccount;
     await account.check();
     try {
       const pick = (listed: readonly RunOverview[]) =>
-        pickRunOrGroup(listed, text, (candidates) =>
-          findRunByNameOrId(candidates, text, among, account.host.here?.()),
+        pickRunOrGroup(listed, text, (candidates, isCalled) =>
+          findRunByNameOrId(candidates, text, among, account.host.here?.(), isCalled),
         );
-      let found = pick(runs ?? (await account.listAll({ texts: [text] })));
-      // A selection may lack earlier attempts, which count towards the cost.
-      if (isGroup(found)) found = pick(await account.listAll());
-      if (isGroup(found)) throw new NameOfGroup(found);
-      return found;
+      return pick(runs ?? (await account.listAll({ texts: [text] })));
     } catch (error) {
       if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();
@@ -155,12 +136,8 @@ export class Dekuper {
 
   /** Finds the sweep, job array or task with roles that a name means, if this machine has launched it. Throws `NOT_FOUND`. */
   async findGroup(name: string): Promise<RunGroup> {
-    try {
-      await this.find(name);
-    } catch (error) {
-      if (error instanceof NameOfGroup) return error.group;
-      throw error;
-    }
+    const found = await this.findRunOrGroup(name);
+    if (isGroup(found)) return found;
     throw new DekuperError("NOT_FOUND", `${name} is a single run, and not a sweep.`, {
       details: { run: name },
     });
@@ -177,13 +154,10 @@ export class Dekuper {
         ? await account.host.store.load(run as Hex)
         : undefined;
     if (record !== undefined && record.run?.spec.keep === undefined) return this.open(record.id, options);
-    try {
-      const found = typeof run === "string" ? await this.find(run) : run;
-      return this.#own(await RunHandle.of(account, found, options));
-    } catch (error) {
-      if (!(error instanceof NameOfGroup) || error.group.lead === undefined) throw error;
-      return this.attachRoles(error.group, options);
-    }
+    const found = typeof run === "string" ? await this.findRunOrGroup(run) : run;
+    if (!isGroup(found)) return this.#own(await RunHandle.of(account, found, options));
+    if (found.lead === undefined) throw singleRunNeededError(found);
+    return this.attachRoles(found, options);
   }
 
   /** @internal Returns the handle of a task with roles. */

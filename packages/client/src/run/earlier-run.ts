@@ -131,5 +131,7 @@ export async function cleanUpEndedRuns(account: Account, runs: readonly Internal
     }));
     if (record.trial === undefined)
       await account.host.files.dropInputs(record.task?.inputs ?? record.run.taskId);
+    else await account.groups.releaseInputs(record);
   }
+  await account.groups.releaseFinished();
 }

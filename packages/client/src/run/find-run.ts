@@ -17,14 +17,15 @@ export function findRunByNameOrId(
   text: string,
   among: (called: readonly RunOverview[]) => RunOverview | undefined = pickUnambiguousRun,
   here?: Origin,
+  isCalled: (run: InternalOverview, name: string) => boolean = hasName,
 ): RunOverview {
   const known = runs.filter(({ isListed, isActive }) => isListed || isActive);
   const [, allowance, name = ""] = /^([^/]+)\/(.*)$/.exec(text) ?? [];
   const called = known.filter(
     (run) =>
       run.name === text ||
-      hasName(run, text) ||
-      (allowance !== undefined && run.allowance === allowance && hasName(run, name)),
+      isCalled(run, text) ||
+      (allowance !== undefined && run.allowance === allowance && isCalled(run, name)),
   );
   const isOwn = (run: InternalOverview) => run.allowance === undefined;
   const byName =

@@ -9,6 +9,7 @@ import type { Run } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import type { TrialValues } from "../task/trials.ts";
 import { budgetOf, chosenBudgetOf } from "./budget.ts";
+import { type GroupKind, kindOf } from "./groups/record.ts";
 import {
   isOpenRequest,
   type Origin,
@@ -26,7 +27,12 @@ export interface Membership {
   readonly sweepId: string;
   /** The group's name. */
   readonly sweep: string;
+  readonly kind: GroupKind;
   readonly values: TrialValues;
+  /** A digest of the code and data that this attempt has. */
+  readonly code?: string | undefined;
+  /** True if the group's last submission did not have its values. Only a listed run has this. */
+  readonly isDropped?: boolean | undefined;
   /** Its place among the trials that were submitted together, from 1. */
   readonly position: number;
   /** Set in a task with roles. `name` is its host name, such as `rollout-0`. */
@@ -108,7 +114,10 @@ export function localRunOf(record: RunRecord): LocalRun {
     trial: trial && {
       sweepId: trial.sweepId,
       sweep: trial.sweep,
+      kind: kindOf(trial),
       values: trial.values,
+      code: trial.code,
+      isDropped: trial.isDropped,
       position: trial.position ?? trial.number,
       replica: trial.replica,
     },

@@ -26,6 +26,7 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     trial: "object?",
     task: "object?",
     secrets: "string?",
+    secretsSalt: "string?",
     terms: "object?",
     budget: "object?",
     heldBy: "array?",

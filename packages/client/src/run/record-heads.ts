@@ -14,7 +14,8 @@ export function headOf(record: RunRecord): RecordHead {
   const hasSucceeded = record.end?.kind === "succeeded";
   const isAtRest = record.isClosed === true && !hasClearSecrets(record);
   const head = { id, consumer, name, createdAt, origin, round, reuses, folder, hasSucceeded, isAtRest };
-  return { ...head, ...ordered, ...(parent && { parent }) };
+  const trial = record.trial && { sweepId: record.trial.sweepId, sweep: record.trial.sweep };
+  return { ...head, ...ordered, ...(parent && { parent }), ...(trial && { trial }) };
 }
 
 /** Reads the records that `choose` picks. See `RecordStore` for `isStrict`. */

@@ -88,19 +88,23 @@ export interface Origin {
 }
 
 export interface Trial {
-  /** An id shared by all trials of one group: those with the same code and data. */
+  /** The id of its group's record. */
   readonly sweepId: string;
   /** The name of the task that the sweep is based on. */
   readonly sweep: string;
   readonly number: number;
   readonly values: TrialValues;
+  /** @internal Set if the group's members are unrelated commands. */
+  readonly kind?: "list" | undefined;
+  /** @internal A digest of the code and data that this attempt has. */
+  readonly code?: string | undefined;
   /** @internal How many of the sweep's trials may run at once. */
   readonly maxParallel?: number | undefined;
   /** @internal Its place among the trials of the submission that launched it, from 1. Default: `number`. */
   readonly position?: number | undefined;
-  /** @internal When a submission last launched, kept or followed this run, in Unix milliseconds. */
+  /** @internal When a later submission kept or followed this run. Listings take it from the group's record. */
   readonly submittedAt?: number | undefined;
-  /** @internal True if the group's last submission did not have these values. */
+  /** @internal True if the group's last submission did not have these values. Listings take it from there too. */
   readonly isDropped?: boolean | undefined;
   /** @internal True if the user asked for this run in place of an earlier result. */
   readonly isRerun?: boolean | undefined;
@@ -116,8 +120,6 @@ export interface ReplicaInfo {
   readonly seat: number;
   /** True for the lead and for each role's minimum, which are ordered together. */
   readonly isRequired: boolean;
-  /** The record ids of all members, the lead first. Replicas that the budget does not cover have none. */
-  readonly members: readonly Hex[];
 }
 
 /** What the user agreed to before the first order. */
@@ -267,7 +269,7 @@ export interface Controller {
 
 /** Everything that a client knows about one run. No other run writes to it. Secrets are concealed: see `secrets.ts`. */
 export interface RunRecord {
-  /** The id of the submitted task. The first order has the same id, unless the run got fewer workers or a kept machine. */
+  /** The id of the submitted task. The first order has the same id, unless the run is a trial, or got fewer workers or a kept machine. */
   readonly id: Hex;
   /** Increases with every change to the record. */
   readonly revision: number;
@@ -294,6 +296,8 @@ export interface RunRecord {
   readonly task?: StoredTask | undefined;
   /** The values of the run's secrets, encrypted with the spending key. They are deleted when the run is closed. */
   readonly secrets?: Hex | undefined;
+  /** @internal The salt of the key to `secrets`, if members of a group share them. Default: `id`. */
+  readonly secretsSalt?: Hex | undefined;
   readonly terms?: AgreedTerms | undefined;
   /** The task's `budget`, or else the maximum cost that the user was shown. Read it with `budgetOf`. */
   readonly budget?: { readonly amount: Amount; readonly isDefault?: boolean | undefined } | undefined;
@@ -388,10 +392,15 @@ export interface RecordHead
   /** The id of the first order for the run's machine. It and `orders` are missing until the run is ordered. */
   readonly taskId?: Hex | undefined;
   readonly orders?: readonly Hex[] | undefined;
+  readonly trial?: Pick<Trial, "sweepId" | "sweep"> | undefined;
   readonly hasSucceeded: boolean;
   /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;
 }
+
+/** Tells whether a run is a member of a group that has not changed since its admission, and so has no stored record yet. */
+export const isUntouched = ({ revision, trial, task }: RunRecord): boolean =>
+  revision === 0 && trial !== undefined && task !== undefined;
 
 export const runOf = ({ run, foreign }: RunRecord): KnownRun | undefined => run ?? foreign;
 

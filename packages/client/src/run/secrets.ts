@@ -10,6 +10,7 @@ import { specDigest, type TaskSpec } from "@dekuper/protocol";
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, stringToBytes } from "viem";
+import { getOrCreate } from "../base/cached.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { replaceValues } from "../task/env/inline-secrets.ts";
@@ -62,11 +63,15 @@ export async function redactorOf(record: RunRecord, key: SpendingKey): Promise<(
   return (text) => withoutCredentials(values.reduce((rest, value) => rest.replaceAll(value, MASK), text));
 }
 
-/** Replaces the secrets of a task or run with fingerprints, and adds their values to `found`. */
+/**
+ * Replaces the secrets of a task or run with fingerprints, and adds their values to `found`. Calls that share `found` can
+ * share `memos` too, and then search each text once.
+ */
 function conceal<Task extends TaskWithSecrets>(
   task: Task,
   key: SpendingKey,
   found: Record<string, string>,
+  memos = new Map<string, Map<string, string>>(),
 ): Task {
   const hide = <Text extends string>(value: Text): Text => {
     if (value === "" || value.startsWith(FINGERPRINT_PREFIX)) return value;
@@ -79,7 +84,8 @@ function conceal<Task extends TaskWithSecrets>(
   // Existing fingerprints are listed too, so that a short secret is not found inside of one.
   const hideAll = (text: string, more: readonly string[] = []): string =>
     replaceValues(text, [...values, ...more, ...(text.match(FINGERPRINT_PATTERN) ?? [])], hide);
-  const hideTokens = (text: string): string => hideAll(text, tokensIn(text));
+  const memo = getOrCreate(memos, JSON.stringify(values), () => new Map<string, string>());
+  const hideTokens = (text: string): string => getOrCreate(memo, text, () => hideAll(text, tokensIn(text)));
   const { env, command, restartCommand, setup, login, runInputs, remoteInputs } = task.spec;
   const spec: TaskSpec = {
     ...task.spec,
@@ -121,10 +127,10 @@ function reveal<Value>(value: Value, secrets: Secrets): Value {
 
 export const isConcealed = (value: object): boolean => JSON.stringify(value).includes(FINGERPRINT_PREFIX);
 
-async function secretsOf({ id, secrets }: RunRecord, key: SpendingKey): Promise<Secrets> {
+async function secretsOf({ id, secrets, secretsSalt = id }: RunRecord, key: SpendingKey): Promise<Secrets> {
   return secrets === undefined
     ? {}
-    : JSON.parse(bytesToString(await taskKeyOf(key, id).open(hexToBytes(secrets))));
+    : JSON.parse(bytesToString(await taskKeyOf(key, secretsSalt).open(hexToBytes(secrets))));
 }
 
 /** Prepares a record for storage by encrypting its secrets, or by dropping them if the record is closed. */
@@ -145,8 +151,27 @@ export async function concealRecord(record: RunRecord, key: SpendingKey): Promis
   };
   if (record.isClosed) return { ...next, secrets: undefined };
   if (Object.keys(found).length === 0) return next;
-  const all = stringToBytes(JSON.stringify({ ...(await secretsOf(record, key)), ...found }));
-  return { ...next, secrets: bytesToHex((await taskKeyOf(key, record.id).seal(all)).bytes) as Hex };
+  const all = { ...(await secretsOf(record, key)), ...found };
+  return { ...next, secrets: await sealSecrets(all, key, record.secretsSalt ?? record.id) };
+}
+
+const sealSecrets = async (secrets: Secrets, key: SpendingKey, salt: Hex): Promise<Hex> =>
+  bytesToHex((await taskKeyOf(key, salt).seal(stringToBytes(JSON.stringify(secrets)))).bytes);
+
+/** Like `concealRecord`, for the new members of a group. Their secrets are encrypted once for all. */
+export async function concealUnorderedRecords(
+  records: readonly RunRecord[],
+  key: SpendingKey,
+): Promise<RunRecord[]> {
+  const [found, memos] = [{}, new Map<string, Map<string, string>>()];
+  const concealed = records.map(({ task, ...record }) => ({
+    ...record,
+    task: task && conceal(task, key, found, memos),
+  }));
+  const secretsSalt = records[0]?.id;
+  if (secretsSalt === undefined || Object.keys(found).length === 0) return concealed;
+  const secrets = await sealSecrets(found, key, secretsSalt);
+  return concealed.map((record) => ({ ...record, secrets, secretsSalt }));
 }
 
 /** Returns a record with any remaining secrets decrypted. Never display the result. */

@@ -27,8 +27,6 @@ interface Machine {
 
 /** A name means the newest run of some folder. A few are kept, since a summary's time is only close to the run's. */
 const RUNS_PER_NAME = 4;
-/** A trial's name begins with this many characters of its sweep's name. */
-const SWEEP_PREFIX_LENGTH = 58;
 /** Nobody gives a run a name that looks like a printed id, so such a text spares the decryption of all names. */
 const PRINTED_ID = /^0x[0-9a-f]{8}/i;
 
@@ -92,7 +90,7 @@ function matching(machines: readonly Machine[], key: SpendingKey, text: string):
 
 /** Returns the newest machines of each folder that had a run of this name, or a trial of such a sweep. */
 function named(machines: readonly Machine[], key: SpendingKey, wanted: string): Machine[] {
-  const [label, prefix] = [labelOf(wanted), wanted.slice(0, SWEEP_PREFIX_LENGTH)];
+  const label = labelOf(wanted);
   const counts = new Map<string, number>();
   let isFound = false;
   return machines.filter(({ heads, tasks: [task] }) => {
@@ -102,8 +100,10 @@ function named(machines: readonly Machine[], key: SpendingKey, wanted: string): 
       isFound = name === label || sanitizeName(name) === label;
       return isFound;
     }
-    const fresh = heads.filter(({ name, origin: { project, root, startedIn } }) => {
-      if (name !== label && !name.startsWith(prefix)) return false;
+    const fresh = heads.filter(({ name, trial, origin: { project, root, startedIn } }) => {
+      // Every attempt counts towards a group's cost.
+      if (trial?.sweep === wanted) return true;
+      if (name !== label && name !== wanted) return false;
       isFound ||= name === wanted && task !== undefined && heads.length === 1;
       const group = [name, project, root, startedIn, task === undefined].join("\0");
       const count = counts.get(group) ?? 0;

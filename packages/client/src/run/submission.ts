@@ -18,12 +18,14 @@ export interface Submission {
   readonly origin: Origin;
   /** Loads the task for one of the account's keys. Pass the `salt` of an earlier run to continue with that run's data. */
   load(access: AccountSigner, salt: Hex | undefined): Promise<PreparedTask>;
+  /** @internal For a trial, the file that `load` loads. With it, admission loads one trial and derives the others. */
+  readonly file?: TaskFile | undefined;
   /** The folder for the result. */
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
   readonly trial?: Omit<Trial, "sweepId"> | undefined;
   /** @internal Set for a replica of a role. `budget` is that of the whole group, as the task file has it. */
-  readonly replica?: (Omit<ReplicaInfo, "members"> & Pick<TaskFile, "budget">) | undefined;
+  readonly replica?: (ReplicaInfo & Pick<TaskFile, "budget">) | undefined;
   /** @internal For a trial, the folder that contains `to` and the other trials' results. */
   readonly results?: SweepFolder | undefined;
 }
@@ -47,6 +49,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
   readonly after?: string | undefined;
   /** For a sweep, launches the trials that have succeeded again, instead of keeping them. */
   readonly rerun?: boolean | undefined;
+  /** For a sweep, keeps the trials that have succeeded even if the code has changed since, and launches only the others. */
+  readonly onlyFailed?: boolean | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
   readonly earlier?: boolean | undefined;
   /** With `resume`, goes back to the save before the newest, for a script that cannot load that one. */
@@ -61,6 +65,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
   readonly wait?: boolean | undefined;
   /** @internal Like `wait`, but only if they are busy at submission. A run that fails to launch on a free one then fails at once. */
   readonly waitIfBusy?: boolean | undefined;
+  /** @internal Like `wait`, but asks no provider, and leaves the launch to the next supervisor. */
+  readonly storesAtOnce?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Outside a lab, it needs a `budget`. See docs/guides/overnight.md. */
   readonly managed?: boolean | undefined;
   /**
@@ -87,6 +93,15 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
   /** The name to record as having stopped the run. Default: `program`. */
   readonly by?: string | undefined;
 }
+
+export const mayWait = (
+  { trial, replica }: Pick<Submission, "trial" | "replica">,
+  { inheritance }: PreparedTask,
+  { wait, managed, storesAtOnce }: RunOptions,
+): boolean =>
+  (wait || managed || storesAtOnce) === true ||
+  (trial !== undefined && !replica?.isRequired) ||
+  inheritance?.isPending === true;
 
 /** Returns a submission whose task carries the options `trust` and `allow`, which is how they get into the run's record. */
 export function withUserConsent(

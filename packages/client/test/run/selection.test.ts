@@ -65,7 +65,10 @@ const moved = [order("moved"), order("moved")];
 record("moved", "/first", moved);
 const kept = order("kept");
 for (const round of [1, 2, 3]) record(`kept-${round}`, "/first", [kept], { round });
-for (let trial = 0; trial < 9; trial++) record(`sweep-${trial}`, "/first");
+for (let trial = 0; trial < 9; trial++)
+  record(`sweep-${trial}`, "/first", undefined, {
+    trial: { sweepId: "a", sweep: "sweep", number: trial, values: {} },
+  });
 for (let at = 0; at < 200; at++) at % 5 === 0 ? order("train") : record("train", "/second");
 
 const listOf = (own: RunRecord[], orders: RunSummary[]) =>

@@ -5,6 +5,8 @@ import type { CheckpointStore } from "../../src/data/checkpoint.ts";
 import { type MemorySink, memorySink } from "../../src/data/sink.ts";
 import { bytesFile } from "../../src/data/sources.ts";
 import { EMPTY_USER_TRUST, type UserTrust } from "../../src/model/user-trust.ts";
+import { untouchedMembers } from "../../src/run/groups/member-store.ts";
+import { type GroupRecord, groupText, isOpenGroup } from "../../src/run/groups/record.ts";
 import type { Host, HostFiles, LockHolder, Locks, RecordStore, ReleaseLock } from "../../src/run/host.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { recordText } from "../../src/run/record-format.ts";
@@ -21,6 +23,7 @@ export interface MachineObserver {
 /** The user's disk and locks, in memory. It follows `src/node/host`. */
 export class Machine {
   readonly records = new Map<Hex, RunRecord>();
+  readonly groups = new Map<string, GroupRecord>();
   /** The last state that was committed to each result folder. */
   readonly folders = new Map<string, MemorySink>();
   /** The runs whose inputs were copied in full at some time. */
@@ -28,10 +31,20 @@ export class Machine {
   readonly newestCheckpoints = new Map<Hex, Digest>();
   trust: UserTrust = EMPTY_USER_TRUST;
   observer: MachineObserver | undefined;
+  readonly #admitted = new Set<Hex>();
   readonly #inputs = new Map<Hex, SourceFolder>();
   readonly #checkpoints = new Map<string, CheckpointStore>();
   readonly #holders = new Map<string, LockHolder>();
   readonly #waiting = new Set<Alarm>();
+
+  /** Returns the stored records, and those of the members that have none yet. */
+  allRecords(): RunRecord[] {
+    return [...this.records.values(), ...this.#untouched()];
+  }
+
+  #untouched(): RunRecord[] {
+    return untouchedMembers([...this.groups.values()], [...this.records.values()]);
+  }
 
   hostOf(program: Program): Host {
     const { clock } = program.world;
@@ -45,13 +58,25 @@ export class Machine {
       save: (record) =>
         program.effect("saving a record", () => {
           const [before, stored] = [
-            this.records.get(record.id),
+            this.records.get(record.id) ?? this.#untouched().find(({ id }) => id === record.id),
             recordText.decode(recordText.encode(record)),
           ];
-          if (stored.createdAt !== before?.createdAt) this.copied.delete(record.id);
+          if (stored.createdAt !== before?.createdAt && !stored.terms?.waits) this.copied.delete(record.id);
           this.records.set(record.id, stored);
           this.observer?.onRecord(program, stored, before);
         }),
+      groups: {
+        load: (id) => program.read(() => this.groups.get(id)),
+        open: () => program.read(() => [...this.groups.values()].filter(isOpenGroup)),
+        save: (group) =>
+          program.effect("saving a record", () => {
+            this.groups.set(group.id, groupText.decode(groupText.encode(group)));
+            for (const record of this.#untouched()) {
+              if (!this.#admitted.has(record.id)) this.observer?.onRecord(program, record, undefined);
+              this.#admitted.add(record.id);
+            }
+          }),
+      },
     };
   }
 

@@ -65,7 +65,7 @@ export class RecordIndex {
 
   #save(entries: Entries): void {
     this.#unsaved = 0;
-    const stored = { version: 1, own: [...entries.values()] };
+    const stored = { version: 2, own: [...entries.values()] };
     tryOrUndefined(() => replaceFile(this.#path, JSON.stringify(stored), false));
   }
 }
@@ -73,13 +73,13 @@ export class RecordIndex {
 function load(path: string): Entries {
   const parse = (): Entries | undefined => {
     const stored = tryParseJson<{ version: number; own: Entry[] }>(readFileSync(path, "utf8"));
-    return stored?.version === 1 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
+    return stored?.version === 2 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
   };
   return tryOrUndefined(parse) ?? new Map();
 }
 
 /** Returns a fingerprint that changes with every write, since each write creates a new file. Empty if the file is missing. */
-function fileVersionOf(path: string): string {
+export function fileVersionOf(path: string): string {
   const facts = tryOrUndefined(() => statSync(path, { throwIfNoEntry: false }));
   return facts === undefined ? "" : `${facts.ino} ${facts.size} ${facts.ctimeMs}`;
 }

@@ -10,7 +10,7 @@ import { judgeEnd } from "../../model/verdict.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Account } from "../account.ts";
 import { findRunByNameOrId } from "../find-run.ts";
-import { isGroup, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
+import { isGroup, type NameMatcher, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
 import { hasName } from "../namesakes.ts";
 import { type InternalOverview, overviewOf, recordIn } from "../overview.ts";
 import { preferProject } from "../projects.ts";
@@ -41,6 +41,7 @@ export function pickPredecessor(
   named: string,
   task: PreparedTask,
   origin: Origin,
+  isCalled: NameMatcher = hasName,
 ): InternalOverview {
   // `main.py train` and `main.py test` have the same name, and a second try of the test must not follow the first.
   const isEarlierTry = ({ record, end, isActive, name }: InternalOverview): boolean => {
@@ -49,7 +50,7 @@ export function pickPredecessor(
     return !isActive || command.join("\0") === task.spec.command.join("\0");
   };
   const called = runs
-    .filter((run) => (run.isListed || run.isActive) && hasName(run, named) && !isEarlierTry(run))
+    .filter((run) => (run.isListed || run.isActive) && isCalled(run, named) && !isEarlierTry(run))
     .sort((one, other) => submittedAt(other) - submittedAt(one));
   const own = preferProject(called, origin);
   return (
@@ -83,7 +84,7 @@ export function pickPredecessors(
   const found = pickRunOrGroup(
     runs,
     named,
-    (all) => pickPredecessor(account, all, named, task, origin),
+    (all, isCalled) => pickPredecessor(account, all, named, task, origin, isCalled),
     isOther,
   );
   if (!isGroup(found)) return { id: stableIdOf(found), runs: [found], isGroup: false };
@@ -215,6 +216,7 @@ export function awaitedRuns(
   spec: TaskSpec | undefined,
 ): InternalOverview[] {
   const ids = new Set(inheritedIdsOf(spec ?? {}));
+  if (ids.size === 0) return [];
   const awaited = runs.filter((run) => ids.has(stableIdOf(run)) && run.isActive && run.phase !== "warm");
   return [...new Set(awaited.flatMap((run) => [run, ...awaitedRuns(runs, run.record?.task?.spec)]))];
 }

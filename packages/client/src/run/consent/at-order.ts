@@ -30,13 +30,10 @@ interface OrderContext extends TraceContext, ConsentCallback {
   update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
 }
 
-/** Returns the answers for a run, after those for the other trials of its sweep. */
+/** Returns the answers for a run, after those that the other members of its group have got since their admission. */
 async function answersOf({ account, record: { id, trial } }: OrderContext): Promise<AnsweredExposure[]> {
-  const named =
-    trial &&
-    (await account.recent((heads) => heads.filter(({ name }) => name.startsWith(trial.sweep.slice(0, 58)))));
-  const trials = (named ?? []).filter((other) => other.trial?.sweepId === trial?.sweepId);
-  return [...trials, await account.load(id)].flatMap(({ exposures = [] }) => exposures);
+  const group = trial && (await account.groups.load(trial.sweepId));
+  return [group, await account.load(id)].flatMap((one) => one?.exposures ?? []);
 }
 
 const hasMoveRequest = ({ wishes }: RunRecord): boolean =>
@@ -51,11 +48,16 @@ const consentContextOf = (context: OrderContext, task: PreparedTask): ConsentCon
   task,
   answers: async () =>
     (await answersOf(context)).filter(({ answer }) => answer !== "refused" || !isMovingByHand(context)),
-  remember: async (exposure) =>
-    void (await context.update((record) => {
-      const exposures = withAnswer(record.exposures ?? [], exposure);
-      return exposures === record.exposures ? record : { ...record, exposures };
-    })),
+  remember: async (exposure) => {
+    const withExposure = <Stored extends Pick<RunRecord, "exposures">>(stored: Stored): Stored => {
+      const exposures = withAnswer(stored.exposures ?? [], exposure);
+      return exposures === stored.exposures ? stored : { ...stored, exposures };
+    };
+    const { trial } = await context.update(withExposure);
+    // Only an answer about a provider concerns the other members.
+    if (trial !== undefined && exposure.files === undefined && exposure.answer !== "unasked")
+      await context.account.groups.update(trial.sweepId, (group) => group && withExposure(group));
+  },
   isUnderWay: context.record.run !== undefined && !hasMoveRequest(context.record),
 });
 

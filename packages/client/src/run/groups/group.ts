@@ -2,18 +2,19 @@
  * Groups: runs that were launched together under one name, such as the trials of a sweep, the jobs of an array or the
  * replicas of roles.
  *
- * A group has no record of its own. Each member is an ordinary run whose record names the group, so supervision, moves,
- * checkpoints and receipts need not know about groups. A group is identified by its name and its project.
+ * This is the view of a group that listings give, and the rule by which a name means one. Each member is an ordinary run
+ * that names its group's record, so supervision, moves, checkpoints and receipts need not know about groups.
  */
 
-import { folderOf } from "@dekuper/project/files";
 import { DekuperError } from "@dekuper/protocol";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
 import { describeTrial, type TrialValues } from "../../task/trials.ts";
+import { hasName } from "../namesakes.ts";
 import { type InternalOverview, type RunOverview, recordIn } from "../overview.ts";
 import type { RunRecord, Trial } from "../record.ts";
 import { isLead } from "../roles/members.ts";
 import { belongsToProject } from "../saved-work.ts";
+import { type GroupKind, kindOf } from "./record.ts";
 
 /**
  * A sweep or a job array, with all the trials that have run the same code on the same data, or a task with roles. Costs are in token base units.
@@ -23,6 +24,10 @@ import { belongsToProject } from "../saved-work.ts";
  * for (const { run, values } of members) console.log(run.name, values, run.phase);
  */
 export interface RunGroup {
+  /** @internal The id of the group's record. */
+  readonly id: string;
+  /** @internal */
+  readonly kind: GroupKind;
   readonly name: string;
   readonly members: readonly GroupMember[];
   /** For a task with roles, the member whose outcome is the group's. It is also the first of `members`. */
@@ -58,6 +63,8 @@ export const newestFirst = (one: InternalOverview, other: InternalOverview): num
 const totalCostOf = (items: readonly { readonly cost: bigint }[]): bigint =>
   items.reduce((sum, { cost }) => sum + cost, 0n);
 
+const NAME_ORDER = new Intl.Collator("en", { numeric: true });
+
 const seatOf = ({ record }: InternalOverview): number => record?.trial?.replica?.seat ?? 0;
 
 /** Combines the runs of one group into its members, in the order of their numbers. */
@@ -76,19 +83,25 @@ export function groupOf(
     })
     .sort(
       ({ run: one }, { run: other }) =>
-        seatOf(one) - seatOf(other) || one.name.localeCompare(other.name, "en", { numeric: true }),
+        seatOf(one) - seatOf(other) || NAME_ORDER.compare(one.name, other.name),
     );
   const isActive = runs.some((run) => run.isActive);
   const lead = members.find(({ run }) => isLead(recordIn(run)))?.run;
-  return { name, members, ...(lead && { lead }), cost: totalCostOf(members), isActive, outdated: [] };
+  const trial = runs[0]?.record?.trial;
+  const known = { id: trial?.sweepId ?? name, kind: kindOf(trial ?? {}) };
+  return {
+    ...known,
+    name,
+    members,
+    ...(lead && { lead }),
+    cost: totalCostOf(members),
+    isActive,
+    outdated: [],
+  };
 }
 
-/** Tells whether two trials of one name and project are in one group. Release 0.5.0 gave each submission a new id, but not a new folder. */
-export function isInSameGroup({ record: one }: TrialRun, { record: other }: TrialRun): boolean {
-  if (one.trial.sweepId === other.trial.sweepId) return true;
-  if ((one.trial.submittedAt ?? other.trial.submittedAt) !== undefined) return false;
-  return one.folder !== undefined && folderOf(one.folder) === folderOf(other.folder ?? "");
-}
+export const isInSameGroup = ({ record: one }: TrialRun, { record: other }: TrialRun): boolean =>
+  one.trial.sweepId === other.trial.sweepId;
 
 /** Returns the cost of a run and, if it is a trial, of that trial's other attempts in its group. */
 export function costOfAttempts(runs: readonly InternalOverview[], run: InternalOverview): bigint {
@@ -123,62 +136,62 @@ function groupsNamed(runs: readonly InternalOverview[], name: string): RunGroup[
   });
 }
 
+/** Tells whether a run answers to a name. The run that represents a group answers to the group's. */
+export type NameMatcher = (run: InternalOverview, name: string) => boolean;
+
 /**
- * Resolves a name that may mean a run or a group. Each group stands among the runs as one run of its name, so `pick`
- * applies one rule to both. Within a project, the newer of the two is meant, unless only the older one is still working.
+ * Resolves a name that may mean a run or a group. Each group competes through one of its members, so `pick` applies one rule
+ * to both. Within a project, the newer of the two is meant, unless only the older one is still working.
  */
 export function pickRunOrGroup(
   runs: readonly InternalOverview[],
   text: string,
-  pick: (candidates: readonly InternalOverview[]) => InternalOverview,
+  pick: (candidates: readonly InternalOverview[], isCalled: NameMatcher) => InternalOverview,
   isEligible: (group: RunGroup) => boolean = () => true,
 ): RunOverview | RunGroup {
   const name = text.slice(text.indexOf("/") + 1);
-  const standIns = new Map(
-    groupsNamed(runs, name)
-      .filter(isEligible)
-      .map((one) => [standInFor(one), one]),
-  );
-  if (standIns.size === 0) return pick(runs);
+  const groups = new Map<InternalOverview, RunGroup>();
+  const times = new Map<InternalOverview, number>();
+  for (const group of groupsNamed(runs, name).filter(isEligible)) {
+    const members = group.members.map(({ run }) => run).sort(newestFirst) as [InternalOverview];
+    const member = [...members, ...group.outdated].find(({ isActive }) => isActive) ?? members[0];
+    groups.set(member, group);
+    times.set(member, lastSubmittedAt(members[0]));
+  }
+  if (groups.size === 0) return pick(runs, hasName);
+  const timeOf = (run: InternalOverview): number => times.get(run) ?? lastSubmittedAt(run);
   const isWorking = ({ isActive, phase }: InternalOverview): boolean => isActive && phase !== "warm";
   const supersedes = (newer: InternalOverview, older: InternalOverview): boolean =>
-    standIns.has(newer) !== standIns.has(older) &&
+    groups.has(newer) !== groups.has(older) &&
     newer.allowance === older.allowance &&
     newer.record !== undefined &&
     older.record !== undefined &&
     belongsToProject(older.record, newer.record.origin) &&
-    lastSubmittedAt(newer) > lastSubmittedAt(older) &&
+    timeOf(newer) > timeOf(older) &&
     (isWorking(newer) || !isWorking(older));
-  const called = [...standIns.keys(), ...runs.filter((run) => run.name === name && run.isListed)];
+  const called = [...groups.keys(), ...runs.filter((run) => run.name === name && run.isListed)];
   const hidden = new Set(called.filter((older) => called.some((newer) => supersedes(newer, older))));
-  const candidates = [...standIns.keys(), ...runs].filter((run) => !hidden.has(run));
-  const picked = pick(candidates.sort((one, other) => other.startedAt - one.startedAt));
-  return standIns.get(picked) ?? picked;
-}
-
-function standInFor({ name, members, outdated, cost }: RunGroup): InternalOverview {
-  const runs = members.map(({ run }) => run).sort(newestFirst);
-  const createdAt = lastSubmittedAt(runs[0] as InternalOverview);
-  const run = ([...runs, ...outdated].find(({ isActive }) => isActive) ?? runs[0]) as TrialRun;
-  const record = { ...run.record, name, createdAt, trial: undefined };
-  return { ...run, name, cost, record, startedAt: Math.floor(createdAt / 1000) };
+  const startOf = (run: InternalOverview): number => times.get(run) ?? run.startedAt * 1000;
+  const picked = pick(
+    runs.filter((run) => !hidden.has(run)).sort((one, other) => startOf(other) - startOf(one)),
+    (run, wanted) => (groups.has(run) ? wanted === name : hasName(run, wanted)),
+  );
+  return groups.get(picked) ?? picked;
 }
 
 export const isGroup = (found: RunOverview | RunGroup): found is RunGroup => "members" in found;
 
-/** Thrown when a single run is needed, and the name means a group. A caller that can act on all members catches it. */
-export class NameOfGroup extends DekuperError {
-  readonly group: RunGroup;
-
-  constructor(group: RunGroup) {
-    const { name, members, lead } = group;
-    const labels = members.map(({ run, values }) =>
-      lead ? run.name : `${run.name} (${describeTrial(values)})`,
-    );
-    super("NOT_FOUND", `${name} ${lead ? "has roles" : "is a sweep"}, and this needs a single run.`, {
-      details: { run: name },
+/** The error for a name that means a group, where a single run is needed. */
+export function singleRunNeededError({ id, name, members, lead }: RunGroup): DekuperError {
+  const labels = members.map(({ run, values }) =>
+    lead ? run.name : `${run.name} (${describeTrial(values)})`,
+  );
+  return new DekuperError(
+    "NOT_FOUND",
+    `${name} ${lead ? "has roles" : "is a sweep"}, and this needs a single run.`,
+    {
+      details: { run: name, group: id },
       hint: `Name one of its ${lead ? "members" : "trials"}: ${formatPathList(labels, 8)}.`,
-    });
-    this.group = group;
-  }
+    },
+  );
 }

@@ -4,7 +4,7 @@ import { warnOfOtherProject } from "../pick-run.ts";
 import { preferProject } from "../projects.ts";
 import type { Origin } from "../record.ts";
 import type { RunOptions } from "../submission.ts";
-import { isGroup, pickRunOrGroup } from "./group.ts";
+import { isGroup, type NameMatcher, pickRunOrGroup } from "./group.ts";
 
 /** Returns the runs of the group that a `run://` input means, or undefined if it means a single run. */
 export async function findInputMembers(
@@ -15,9 +15,9 @@ export async function findInputMembers(
 ): Promise<RunOverview[] | undefined> {
   const runs = await access.list();
   if (!runs.some(({ sweep }) => sweep === name)) return undefined;
-  const newest = (all: readonly InternalOverview[]) =>
+  const newest = (all: readonly InternalOverview[], isCalled: NameMatcher) =>
     preferProject(
-      all.filter((run) => run.name === name),
+      all.filter((run) => isCalled(run, name)),
       here,
     )[0] as RunOverview;
   const found = pickRunOrGroup(runs, name, newest);

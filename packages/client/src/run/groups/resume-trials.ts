@@ -1,4 +1,5 @@
 import { DekuperError, msg, option } from "@dekuper/protocol";
+import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import { stableIdOf } from "../after/predecessor.ts";
 import type { InternalOverview } from "../overview.ts";
@@ -10,8 +11,9 @@ import { newestFirst, trialsNamed } from "./group.ts";
 import type { LoadedSubmission } from "./match-trials.ts";
 
 /** Returns the runs among which to search for a task's saved work. A trial gets only its own, whatever its name once meant. */
-export function runsToResume(
+function runsToResume(
   runs: readonly InternalOverview[],
+  byId: ReadonlyMap<string, InternalOverview>,
   { submission: { origin }, match }: LoadedSubmission,
   { resume, earlier, previous }: RunOptions,
 ): readonly InternalOverview[] {
@@ -23,8 +25,8 @@ export function runsToResume(
     throw new DekuperError("USAGE", "Each trial of a sweep resumes from its own newest save.", {
       hint: msg`Give ${option("resume")} alone.`,
     });
-  const own = new Set(match.attempts.map(stableIdOf));
-  return runs.filter((run) => own.has(stableIdOf(run)));
+  const own = match.attempts.flatMap((run) => byId.get(stableIdOf(run)) ?? []);
+  return own.sort((one, other) => other.startedAt - one.startedAt);
 }
 
 function refuseSweep(runs: readonly InternalOverview[], name: string, origin: Origin): void {
@@ -37,26 +39,49 @@ function refuseSweep(runs: readonly InternalOverview[], name: string, origin: Or
   });
 }
 
-/** Returns what each new run starts from. `first` is the first one's starting point, if that is known. */
-export async function resumeEach(
+/** Returns what each new run starts from. With `resume`, each member of a group takes its own saved work. */
+export async function startingPointsOf(
   account: Account,
   runs: readonly InternalOverview[],
-  fresh: readonly LoadedSubmission[],
-  first: StartingPoint | undefined,
+  entries: readonly LoadedSubmission[],
   options: RunOptions,
-): Promise<Map<LoadedSubmission, StartingPoint>> {
-  const starts = new Map<LoadedSubmission, StartingPoint>();
-  for (const [at, entry] of fresh.entries()) {
-    const find = async (): Promise<StartingPoint> =>
-      options.resume
-        ? prepareResume(account, runsToResume(runs, entry, options), entry, options)
-        : { access: account.access(), task: entry.task };
-    starts.set(entry, (at === 0 && first) || (await find()));
-  }
+): Promise<StartingPoint[]> {
+  const current = account.access();
+  if (!options.resume) return entries.map(({ task }) => ({ access: current, task }));
+  if (entries[0]?.submission.replica) return resumeReplicas(account, runs, entries, options);
+  const byId = new Map(runs.map((run) => [stableIdOf(run), run]));
+  const starts: StartingPoint[] = [];
+  for (const entry of entries)
+    starts.push(await prepareResume(account, runsToResume(runs, byId, entry, options), entry, options));
   // A controller gets the key and the record of only one earlier run.
-  if (options.managed && starts.size > 1 && [...starts.values()].some(({ resumes }) => resumes))
+  if (options.managed && starts.length > 1 && starts.some(({ resumes }) => resumes))
     throw new DekuperError("USAGE", "A controller cannot resume one of several trials.", {
       hint: "Resume without --managed, or with the values of one trial at a time.",
     });
+  return starts;
+}
+
+/** All replicas get one key, because nodes link only the leases of one account. */
+async function resumeReplicas(
+  account: Account,
+  runs: readonly InternalOverview[],
+  entries: readonly LoadedSubmission[],
+  options: RunOptions,
+): Promise<StartingPoint[]> {
+  const { resume, earlier, previous } = options;
+  if (resume !== true && resume !== entries[0]?.submission.trial?.sweep)
+    throw new DekuperError("USAGE", "Each member of a task with roles resumes from its own saves.", {
+      hint: msg`Give ${option("resume")} alone.`,
+    });
+  const starts: StartingPoint[] = [];
+  for (const [at, entry] of entries.entries()) {
+    // Only the lead's saves are chosen.
+    const own = { ...options, resume: true, earlier: at === 0 && earlier, previous: at === 0 && previous };
+    starts.push(await prepareResume(account, runs, entry, own));
+  }
+  const { access } = starts.find(({ resumes }) => resumes) ?? { access: account.access() };
+  for (const [at, { submission }] of entries.entries())
+    if (addressOf((starts[at] as StartingPoint).access) !== addressOf(access))
+      starts[at] = { access, task: await submission.load(access, undefined) };
   return starts;
 }

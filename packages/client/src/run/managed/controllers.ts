@@ -352,7 +352,7 @@ export class Controllers {
           controller: { ...controller, toldAt: told.at, ...(witnesses && { witnesses }) },
         };
       });
-      if (next.isClosed && !stored.isClosed) await this.#dropInputs(post, next);
+      if (next.isClosed && !stored.isClosed) await this.#dropInputs(next);
     }
   }
 
@@ -425,16 +425,15 @@ export class Controllers {
         const wishes = record.wishes.map((request) => ({ settledAt: end.at, ...request }));
         return { ...record, end, wishes, isClosed: true };
       });
-      if (closed.isClosed) await this.#dropInputs(post, closed);
+      if (closed.isClosed) await this.#dropInputs(closed);
     }
     await this.allowances.collect(post.consumer);
   }
 
-  async #dropInputs(post: ControllerAddress, { task }: RunRecord): Promise<void> {
-    const isNeeded = (await this.#recordsOf(post)).some(
-      (other) => !other.isClosed && other.task?.inputs === task?.inputs,
-    );
-    if (task?.inputs !== undefined && !isNeeded) await this.#owner.host.files.dropInputs(task.inputs);
+  async #dropInputs(record: RunRecord): Promise<void> {
+    const { groups, host } = this.#owner;
+    if (record.trial !== undefined) await groups.releaseInputs(record);
+    else if (record.task?.inputs !== undefined) await host.files.dropInputs(record.task.inputs);
   }
 }
 

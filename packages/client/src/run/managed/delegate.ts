@@ -1,5 +1,5 @@
 /** Creates an allowance for new managed runs, and launches their controller. */
-import { DekuperError, type SourceFile } from "@dekuper/protocol";
+import { DekuperError, type SourceFile, type SourceFolder } from "@dekuper/protocol";
 import { bytesToHex, type Hex, stringToBytes } from "viem";
 import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
 import { bytesFile } from "../../data/sources.ts";
@@ -30,7 +30,10 @@ import type { ControllerProposal } from "./proposal.ts";
 /** The hand-over of one submission's runs to a controller. */
 export interface Delegation {
   /** Prepares a task to start under the allowance's key, and returns it with the extra fields for its record. */
-  startOf(start: StartingPoint): Promise<StartingPoint & { readonly managed: Partial<RunRecord> }>;
+  startOf(
+    start: StartingPoint,
+    isTrial: boolean,
+  ): Promise<StartingPoint & { readonly managed: Partial<RunRecord> }>;
   /** Funds the allowance and launches the controller for the stored records. On failure, the money is refunded. */
   launch(ids: readonly Hex[], tasks: ControllerLaunchOptions["tasks"]): Promise<void>;
   readonly release: ReleaseLock;
@@ -63,13 +66,14 @@ export async function beginDelegation(
     bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
   return {
     release,
-    startOf: async ({ task, ...start }) => ({
+    startOf: async ({ task, ...start }, isTrial) => ({
       ...start,
       access,
       // No later run will use this key, so nodes do not need to cache anything.
       task: {
         ...task,
-        ...(await encryptSpecForOrder(access.key, task.spec, task.prepaid)),
+        // A trial's id does not depend on its order.
+        ...(!isTrial && (await encryptSpecForOrder(access.key, task.spec, task.prepaid))),
         hubLogin: undefined,
         project: task.project && { ...task.project, isCached: false },
         budget: task.budget ?? proposal.budget,
@@ -104,6 +108,7 @@ export async function beginDelegation(
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
         for (const id of ids) await account.update(id, (record) => ({ ...record, end, isClosed: true }));
         for (const id of ids) await host.files.dropInputs(id);
+        await account.groups.releaseFinished();
         release();
         await controllers.allowances.collect(addressOf(access));
         throw thrown;
@@ -116,7 +121,7 @@ interface ControllerLaunchOptions {
   readonly name: string;
   readonly proposal: ControllerProposal;
   readonly ids: readonly Hex[];
-  /** Each replica's task, in the order of `ids`. One is enough for a sweep, whose trials share their inputs. */
+  /** Each run's task, in the order of `ids`. */
   readonly tasks: readonly PreparedTask[];
   readonly resumes: readonly RunRecord[];
   /** The key that has ordered the runs to resume. */
@@ -151,13 +156,12 @@ async function prepareBucketAccess(
 }
 
 function inputsOf(records: readonly RunRecord[], tasks: readonly PreparedTask[]) {
-  if (!isReplica(records[0])) return tasks[0]?.inputs?.folder;
-  return new Map(
-    records.flatMap(({ task }, at) => {
-      const folder = tasks[at]?.inputs?.folder;
-      return folder && task?.inputs ? [[task.inputs, folder] as const] : [];
-    }),
-  );
+  const folders = new Map<Hex, SourceFolder>();
+  for (const [at, { task }] of records.entries()) {
+    const folder = tasks[at]?.inputs?.folder;
+    if (folder && task?.inputs && !folders.has(task.inputs)) folders.set(task.inputs, folder);
+  }
+  return isReplica(records[0]) || folders.size > 1 ? folders : [...folders.values()][0];
 }
 
 /** Orders the controller. If this throws, the controller never received its key. */

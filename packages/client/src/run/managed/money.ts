@@ -7,6 +7,7 @@ import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
 import type { RunSummary } from "../../chain/runs.ts";
 import { runName } from "../../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../../transport/signer.ts";
+import type { GroupRecords } from "../groups/group-records.ts";
 import type { Host } from "../host.ts";
 import { type RunRecord, stopRequestOf } from "../record.ts";
 import type { RecordSelector } from "../record-heads.ts";
@@ -20,6 +21,7 @@ const ALLOWANCE_RETENTION_SECONDS = 30 * 86_400;
 /** The parts of the account that managed runs need. */
 export interface ParentAccount extends RecordAccess {
   readonly host: Host;
+  readonly groups: GroupRecords;
   readonly signers: readonly [Signer, ...Signer[]];
   readonly allowances: Allowances | undefined;
   load(id: Hex): Promise<RunRecord>;

@@ -65,7 +65,7 @@ export function decodeReport(text: string): ControllerReport {
   for (const { id, run, trial } of records) {
     const former = (run?.former ?? []).map(({ taskId, index }) => (Number.isInteger(index) ? taskId : ""));
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
-    ids.push(...[trial?.replica?.members ?? []].flat());
+    if (trial?.replica) ids.push(trial.sweepId as Hex);
     if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadableReportError();
   }
   return {

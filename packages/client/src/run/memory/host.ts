@@ -5,6 +5,7 @@ import { getOrCreate } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";
 import { runInputsOf } from "../../task/sources/run-inputs.ts";
 import type { PreparedTask } from "../../task/task.ts";
+import { type GroupRecord, isOpenGroup } from "../groups/record.ts";
 import type { Host, HostFiles, LockHolder, Locks, OutcomeLog, ReleaseLock } from "../host.ts";
 import { type LocalRun, localRunOf } from "../local-run.ts";
 import type { RunRecord } from "../record.ts";
@@ -52,6 +53,7 @@ export const filesFromSources = (copiesOf: (id: Hex) => RunCopies, sources: Task
 
 export function memoryHost(): Host {
   const records = new Map<Hex, RunRecord>();
+  const groups = new Map<string, GroupRecord>();
   const inputs = new Map<Hex, SourceFolder>();
   const copies = new Map<Hex, RunCopies>();
   let outcomes: OutcomeLog | undefined;
@@ -62,6 +64,11 @@ export function memoryHost(): Host {
       load: async (id) => records.get(id),
       save: async (record) => void records.set(record.id, record),
       all: async () => [...records.values()],
+      groups: {
+        load: async (id) => groups.get(id),
+        save: async (group) => void groups.set(group.id, group),
+        open: async () => [...groups.values()].filter(isOpenGroup),
+      },
       outcomes: {
         load: async () => outcomes,
         save: async (log) => {

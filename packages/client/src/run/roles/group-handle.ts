@@ -5,6 +5,7 @@ import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
 import { type ExtensionProposal, requireWithinBudget } from "../extension.ts";
 import { groupOf } from "../groups/group.ts";
+import type { Proposal } from "../proposal.ts";
 import type { LogOptions } from "../read/reader.ts";
 import type { RunRecord } from "../record.ts";
 import { type Admission, RunHandle, type RunResult } from "../run-handle.ts";
@@ -36,6 +37,31 @@ export class GroupHandle extends RunHandle {
     const own = account.of(lead.consumer);
     const replicas = others.map(({ id }) => new RunHandle(own, id, { ...options, onEvent: undefined }));
     return new GroupHandle(own, lead.id, options, { isNew: false }, replicas);
+  }
+
+  /** Combines the handles that an admission has given the members, the lead first. Only a new group has a `proposal`. */
+  static async admitted(
+    account: Account,
+    members: readonly RunHandle[],
+    proposal: Proposal | undefined,
+    options: RunOptions,
+  ): Promise<GroupHandle> {
+    const [lead, ...others] = members as [RunHandle, ...RunHandle[]];
+    if (proposal === undefined)
+      return GroupHandle.ofRecords(
+        account,
+        await Promise.all(members.map(({ id }) => account.load(id))),
+        options,
+      );
+    const group = new GroupHandle(
+      account,
+      lead.id,
+      options,
+      { isNew: true, task: proposal.task, proposal },
+      others,
+    );
+    for (const member of [...others, group]) await member.claim();
+    return group;
   }
 
   override async start(): Promise<void> {

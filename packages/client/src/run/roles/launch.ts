@@ -10,6 +10,7 @@ import { Gang } from "../../lease/order/gang.ts";
 import { GangTicket } from "../../lease/order/gang-ticket.ts";
 import type { MemberTicket } from "../../lease/order/member-ticket.ts";
 import type { SupervisorEvent } from "../events.ts";
+import { admittedMembersOf } from "../older-formats/loose-members.ts";
 import { insufficientFundsError } from "../proposal.ts";
 import { type RunRecord, requireStage, stopRequestOf } from "../record.ts";
 import type { StepContext } from "../steps/context.ts";
@@ -31,7 +32,7 @@ interface MemberLaunch {
 export async function launchGroup(lead: StepContext): Promise<void> {
   const { account, record } = lead;
   const records = await settledMembers(lead);
-  if (records.length !== record.trial?.replica?.members.length)
+  if (records.length < admittedMembersOf(record).length)
     throw new DekuperError("WRONG_STATE", "The submission of this task was interrupted.", {
       hint: "Run it again.",
     });

@@ -2,7 +2,7 @@
 
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { Account } from "../account.ts";
-import { proposeManaged, requireDistinctLabels } from "../managed/proposal.ts";
+import { proposeManaged } from "../managed/proposal.ts";
 import type { RunOptions } from "../submission.ts";
 import type { MemberStart, ProposedGroup } from "./proposed-group.ts";
 
@@ -14,7 +14,6 @@ export async function proposeManagedGroup(
   price: (starts: readonly MemberStart[]) => Promise<ProposedGroup>,
 ): Promise<ProposedGroup> {
   const [lead, ...others] = starts.map(({ task }) => task) as [MemberStart["task"], ...MemberStart["task"][]];
-  requireDistinctLabels(starts.map(({ task }) => task.spec.name));
   const { group, members, ...proposal } = await proposeManaged(
     account.access(),
     { ...lead, budget },

@@ -1,7 +1,4 @@
-/**
- * What the members of a task with roles know of each other. The group has no record of its own: each member's record lists
- * the others' ids. See docs/internals/supervisor.md.
- */
+/** What the members of a task with roles know of each other. See docs/internals/supervisor.md. */
 
 import {
   DekuperError,
@@ -29,15 +26,15 @@ export const isLead = (record: RunRecord | undefined): boolean => record?.trial?
 /** `absent` means that no other member may be ordered now, because the lead has no provider or no supervisor, or is stopping. */
 export type LeadState = "running" | "absent" | "ended";
 
-/** Returns the members' records, the lead first. Some are missing if the submission was killed halfway. */
-export async function loadMembers({ host }: Account, record: RunRecord): Promise<ReplicaRecord[]> {
-  const ids = record.trial?.replica?.members ?? [];
-  return (await Promise.all(ids.map((id) => host.store.load(id)))).filter(isReplica);
+/** Returns the members' records, the lead first. */
+export async function loadMembers({ host, groups }: Account, record: RunRecord): Promise<ReplicaRecord[]> {
+  const { members = [] } = (isReplica(record) && (await groups.load(record.trial.sweepId))) || {};
+  return (await Promise.all(members.map(({ id }) => host.store.load(id)))).filter(isReplica);
 }
 
 /** Returns undefined for the lead itself, and for a run without roles. */
 function leadIdOf(record: RunRecord): Hex | undefined {
-  return isLead(record) ? undefined : record.trial?.replica?.members[LEAD_SEAT];
+  return isReplica(record) && !isLead(record) ? (record.trial.sweepId as Hex) : undefined;
 }
 
 /** What a replica's plan needs to know of its lead. Empty for the lead itself, and for a run without roles. */

@@ -7,20 +7,17 @@ import {
   invalidFieldError,
   isDekuperError,
   msg,
-  option,
   parseAmount,
   setting,
 } from "@dekuper/protocol";
 import type { TokenInfo } from "../../chain/account.ts";
 import { priceAt } from "../../lease/order/limits.ts";
 import { budgetAfter } from "../../model/budget.ts";
-import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
-import { mayWait } from "../admission-effects.ts";
+import { startingPointsOf } from "../groups/resume-trials.ts";
 import type { RunOverview } from "../overview.ts";
 import { insufficientFundsError, type Proposal, proposeOrder, type RoleProposal } from "../proposal.ts";
-import { prepareResume } from "../starting-point.ts";
-import { type RunOptions, reportActivity } from "../submission.ts";
+import { mayWait, type RunOptions, reportActivity } from "../submission.ts";
 import { type BudgetClaim, divideBudget, leastBudgetOf } from "./budget.ts";
 import { errorOfMember } from "./launch.ts";
 import { proposeManagedGroup } from "./managed.ts";
@@ -38,7 +35,10 @@ export async function proposeGroup(
   options: RunOptions,
 ): Promise<ProposedGroup> {
   const budget = budgetOf(entries[0]?.submission.replica.budget, await account.access().market.token());
-  const starts = await startingPointsOf(account, runs, entries, options);
+  const starts = (await startingPointsOf(account, runs, entries, options)).map((start, at) => ({
+    ...start,
+    entry: entries[at] as ReplicaEntry,
+  }));
   await reportActivity(options, "asking providers");
   const price = (own: readonly MemberStart[]) => priceGroup(account, own, { budget, stopped }, options);
   return options.managed ? proposeManagedGroup(account, starts, budget, options, price) : price(starts);
@@ -56,7 +56,13 @@ async function priceGroup(
   const pricing = [...byRole.values()].map(async (replicas): Promise<ProposedMember[]> => {
     const [{ access, task, entry }] = replicas as [(typeof replicas)[number]];
     const waits = mayWait(entry.submission, task, options) || options.waitIfBusy === true;
-    const how = { stopped, trials: replicas.length, waits, signal: options.signal };
+    const how = {
+      stopped,
+      trials: replicas.length,
+      waits,
+      storesAtOnce: options.storesAtOnce,
+      signal: options.signal,
+    };
     const ask = (most: bigint | undefined) => proposeOrder(account, access, { ...task, budget: most }, how);
     let asked = await ask(budget);
     // If one role alone exceeds the budget, the error should still name what all need together.
@@ -114,35 +120,6 @@ function budgetOf(text: string | number | undefined, token: TokenInfo): bigint |
     if (!isDekuperError(error)) throw error;
     throw invalidFieldError("budget", String(error.details.got), String(error.details.expected));
   }
-}
-
-/** With `resume`, each member starts from its own saved work. All have one key, because nodes link only leases of one account. */
-async function startingPointsOf(
-  account: Account,
-  runs: readonly RunOverview[],
-  entries: readonly ReplicaEntry[],
-  options: RunOptions,
-): Promise<MemberStart[]> {
-  const { resume, earlier, previous } = options;
-  if (!resume) return entries.map((entry) => ({ access: account.access(), task: entry.task, entry }));
-  if (resume !== true && resume !== entries[0]?.submission.trial.sweep)
-    throw new DekuperError("USAGE", "Each member of a task with roles resumes from its own saves.", {
-      hint: msg`Give ${option("resume")} alone.`,
-    });
-  const starts = [];
-  for (const [at, entry] of entries.entries()) {
-    // Only the lead's saves are chosen.
-    const own = { ...options, resume: true, earlier: at === 0 && earlier, previous: at === 0 && previous };
-    starts.push({ ...(await prepareResume(account, runs, entry, own)), entry });
-  }
-  const { access } = starts.find(({ resumes }) => resumes) ?? { access: account.access() };
-  const unified = [];
-  for (const start of starts) {
-    const isOwn = addressOf(start.access) === addressOf(access);
-    const { entry } = start;
-    unified.push(isOwn ? start : { access, entry, task: await entry.submission.load(access, undefined) });
-  }
-  return unified;
 }
 
 /** The replicas before this one may have filled the cheaper providers. */

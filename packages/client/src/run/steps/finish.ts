@@ -313,10 +313,8 @@ export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Pr
   await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined }));
   if (record.parent !== undefined) await account.controllers.allowances.collect(record.consumer);
   if (account.host.files.dropCheckpoints !== undefined) await pruneCheckpointsAtEnd(account, record);
+  if (record.trial !== undefined) return account.groups.releaseInputs(record);
   const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;
   if (inputs === undefined) return;
-  const isShared =
-    record.trial &&
-    (await account.recent()).some((other) => !other.isClosed && other.task?.inputs === inputs);
-  if (!isShared) await account.host.files.dropInputs(inputs);
+  await account.host.files.dropInputs(inputs);
 }

@@ -233,10 +233,8 @@ export class GroupBooks implements PodObserver, ChainObserver {
   }
 
   #membersOf({ leadId }: Book): RunRecord[] {
-    const { records } = this.#machine;
-    return (
-      (leadId && records.get(leadId)?.trial?.replica?.members.flatMap((id) => records.get(id) ?? [])) ?? []
-    );
+    const members = this.#machine.allRecords().filter(({ trial }) => trial?.sweepId === leadId);
+    return members.sort((one, other) => (one.trial?.number ?? 0) - (other.trial?.number ?? 0));
   }
 
   #find(taskId: Hex): { readonly book: Book; readonly seat: number; readonly name: string } {

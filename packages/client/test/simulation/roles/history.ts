@@ -216,7 +216,7 @@ class RolesHistory {
           program,
         );
       };
-      const group = await dekuper.startRoles(submissions, { ...options, wait, confirm }).catch((error) => {
+      const group = await dekuper.start(submissions, { ...options, wait, confirm }).catch((error) => {
         const book = books.books.get(id);
         if (book && program.isAlive) books.onLaunchFailed(book);
         throw error;

@@ -113,11 +113,13 @@ class SweepHistory {
     const { records } = this.#machine;
     if ([...records.values()].some(({ trial }) => trial?.isRerun) || this.#version > 1) return;
     this.#world.note("the records are those of 0.5.0", "old records");
-    for (const [id, { trial, ...record }] of records) {
+    for (const { trial, ...record } of this.#machine.allRecords()) {
       if (trial === undefined) continue;
       const { sweep, number, values } = trial;
-      records.set(id, { ...record, trial: { sweepId: `${record.createdAt}`, sweep, number, values } });
+      const own = { sweepId: `${record.createdAt}`, sweep, number, values };
+      records.set(record.id, { ...record, revision: record.revision || 1, trial: own });
     }
+    this.#machine.groups.clear();
   }
 
   /** Resumes all values with enough time until they have succeeded, and then checks the group and one more repetition. */
@@ -155,8 +157,9 @@ class SweepHistory {
       if (this.#version === 1 && cost !== paid)
         world.fail("a sweep has each trial once", `It shows ${cost}, and ${paid} was paid.`);
     });
-    const stored = JSON.stringify([...this.#machine.records.values()], (_, value) =>
-      typeof value === "bigint" ? "" : value,
+    const stored = JSON.stringify(
+      [...this.#machine.records.values(), ...this.#machine.groups.values()],
+      (_, value) => (typeof value === "bigint" ? "" : value),
     );
     if (SECRETS.some((secret) => stored.includes(secret)))
       world.fail("no error is a surprise", "A record has a secret.");
@@ -186,6 +189,7 @@ class SweepHistory {
           (values, at): Submission => ({
             origin: { file: "/project/task.yaml", project: "/project" },
             trial: { sweep: "train", number: at + 1, values },
+            file: taskOfTrial(file, at + 1, values),
             to: `/project/sweep-${version}/train-${at + 1}`,
             results: { isChosen: false, setAside: (folder, id) => this.#setAside(program, folder, id) },
             load: ({ key }, salt) =>

@@ -1,13 +1,12 @@
-/** The effects of a confirmed sweep on its earlier trials. */
+/** Frees a trial's result folder of its earlier attempts. */
 
 import type { Account } from "../account.ts";
 import { stableIdOf } from "../after/predecessor.ts";
 import type { InternalOverview } from "../overview.ts";
-import type { Trial } from "../record.ts";
 import { untilClosed } from "../starting-point.ts";
 import type { RunOptions } from "../submission.ts";
 import type { TrialRun } from "./group.ts";
-import type { LoadedSubmission, MatchedSweep } from "./match-trials.ts";
+import type { LoadedSubmission } from "./match-trials.ts";
 
 /** Returns the earlier attempts that give up a trial's folder to its next one. Results of other work keep theirs. */
 export function attemptsInFolder(
@@ -35,26 +34,4 @@ export async function setAttemptsAside(
   for (const run of attempts) await untilClosed(account, run, signal);
   const folder = await results.setAside(to, stableIdOf(last));
   for (const { record } of attempts) await account.update(record.id, (now) => ({ ...now, folder }));
-}
-
-/** Makes the trials that a submission keeps or follows, and the others with their code, one group with its new trials. */
-export async function joinSweep(
-  account: Account,
-  { entries, sweepId, group, unlisted }: MatchedSweep,
-): Promise<void> {
-  const now = account.host.clock.now();
-  const followed = new Set(entries.flatMap(({ match }) => match?.follows ?? []));
-  for (const { follows, doneIn } of entries.flatMap(({ match }) => match ?? []))
-    if (follows !== undefined && doneIn !== undefined && doneIn !== follows.record.folder)
-      await account.update(follows.record.id, (stored) => ({ ...stored, folder: doneIn }));
-  for (const run of new Set([...group, ...entries.flatMap(({ match }) => match?.same ?? [])])) {
-    const { id, createdAt, trial } = run.record;
-    const change: Partial<Trial> = {
-      sweepId,
-      submittedAt: followed.has(run) ? now : (trial.submittedAt ?? createdAt),
-      isDropped: unlisted.includes(run) || undefined,
-    };
-    if (Object.entries(change).some(([field, value]) => trial[field as keyof Trial] !== value))
-      await account.update(id, (stored) => ({ ...stored, trial: { ...trial, ...change } }));
-  }
 }
