@@ -30,7 +30,7 @@ export { mergeSiteStatuses } from "../model/whole-status.ts";
 export { isAbandonedOrder, isUnattended, mayCostMore, needsSupervisor } from "../run/attention.ts";
 export type { ExtensionProposal } from "../run/extension.ts";
 export { findRunByNameOrId } from "../run/find-run.ts";
-export { costOfAttempts, type GroupMember, groupOf, isGroup, NameOfGroup } from "../run/groups/group.ts";
+export { costOfAttempts, type GroupMember, groupOf, isGroup } from "../run/groups/group.ts";
 export type { PlannedTrial, SweepPlan } from "../run/groups/sweep-plan.ts";
 export { describeWorkAtRisk } from "../run/health/outside-copy.ts";
 export type { LocalRun } from "../run/local-run.ts";

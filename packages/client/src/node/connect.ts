@@ -26,7 +26,7 @@ import { describeTakeover } from "../run/managed/control.ts";
 import type { IfRunningChoice } from "../run/namesakes.ts";
 import { runPickerFor } from "../run/pick-run.ts";
 import type { Proposal } from "../run/proposal.ts";
-import type { RunRecord } from "../run/record.ts";
+import type { Origin, RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
 import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
 import { replicasOf } from "../task/roles.ts";
@@ -164,6 +164,12 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   return dekuper;
 }
 
+function submittedOriginOf(path: string, options: TaskOptions): Origin {
+  const { file, isNameChosen, again = file?.inferred?.again } = options;
+  const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
+  return { ...originOf(path), ...(again && { again }), ...(derivedName && { derivedName }) };
+}
+
 const hasSameKeysAndNetwork = (
   signers: readonly Signer[],
   keys: readonly SpendingKey[],
@@ -240,12 +246,12 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
 
   async #plan(path: string, options: NonNullable<Parameters<NodeDekuper["plan"]>[1]>): Promise<Proposal> {
     const replicas = options.sweep === undefined ? await this.#replicasOf(path, options) : undefined;
-    if (replicas !== undefined) return this.proposeRoles(replicas, options);
+    if (replicas !== undefined) return this.propose(replicas, options);
     if (options.sweep === undefined)
       return this.propose(this.#submissionOf(path, options), options, options.trials);
     const { keep: _, ...file } = options.file ?? (await readTaskFile(path));
     const folder = options.to ?? (await sweepFoldersOf(file.name))[0];
-    return this.proposeSweep(this.#trialsOf(path, options.sweep, { ...options, file }, folder), options);
+    return this.propose(this.#trialsOf(path, options.sweep, { ...options, file }, folder), options);
   }
 
   /**
@@ -254,9 +260,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
    * For a task with roles, the handle is the whole group's.
    */
   async run(path: string, options: TaskOptions & Parameters<Dekuper["start"]>[1] = {}): Promise<RunHandle> {
-    const replicas = await this.#replicasOf(path, options);
-    if (replicas !== undefined) return this.startRoles(replicas, options);
-    return this.start(this.#submissionOf(path, options), options);
+    return this.start((await this.#replicasOf(path, options)) ?? this.#submissionOf(path, options), options);
   }
 
   /**
@@ -329,13 +333,18 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const { file, maxParallel } = options;
     if (maxParallel !== undefined && !(Number.isSafeInteger(maxParallel) && maxParallel > 0))
       throw new DekuperError("USAGE", `maxParallel: got ${maxParallel}, expected a count above 0.`);
+    const shared = { sweep: file.name, ...("commands" in values && { kind: "list" as const }), maxParallel };
+    const results = { isChosen: options.to !== undefined, setAside };
+    let origin: Origin | undefined;
     return trialsOf(values).map((values, at) => {
       const own = taskOfTrial(file, at + 1, values);
-      return {
-        ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }),
-        trial: { sweep: file.name, number: at + 1, values, ...(maxParallel && { maxParallel }) },
-        results: { isChosen: options.to !== undefined, setAside },
-      };
+      const submission = this.#submissionOf(
+        path,
+        { ...options, file: own, to: join(folder, own.name) },
+        origin,
+      );
+      origin = submission.origin;
+      return { ...submission, file: own, trial: { ...shared, number: at + 1, values }, results };
     });
   }
 
@@ -357,10 +366,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     }));
   }
 
-  #submissionOf(path: string, options: TaskOptions): Submission {
-    const { to, file, choice, signal, isNameChosen, again = file?.inferred?.again } = options;
-    const derivedName = isNameChosen ? undefined : derivedNameOf(path, file);
-    const origin = { ...originOf(path), ...(again && { again }), ...(derivedName && { derivedName }) };
+  #submissionOf(path: string, options: TaskOptions, origin = submittedOriginOf(path, options)): Submission {
+    const { to, file, choice, signal } = options;
     const pick = runPickerFor(origin, options);
     const access = { ...accessOptionsOf(options), records: () => this.fullAccount.records() };
     return {

@@ -20,6 +20,7 @@ import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import type { SourceContext } from "../task/sources/source.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Signer } from "../transport/signer.ts";
+import type { GroupRecord } from "./groups/record.ts";
 import type { SavedOutput } from "./read/metrics.ts";
 import type { Origin, RecordHead, RunRecord } from "./record.ts";
 
@@ -47,10 +48,22 @@ export interface RecordStore {
   heads?(isStrict: boolean): Promise<RecordHead[]>;
   /** @internal Calls `onChange` with the id of each record that any process saves, until the signal aborts. It may miss some. */
   watch?(onChange: (id: Hex) => void, signal: AbortSignal): void;
+  /** @internal */
+  readonly groups: GroupStore;
   /** Returns what an earlier release stored about a run that another machine ordered. */
   notesOf?(taskId: Hex): Partial<RunRecord> | undefined;
   /** @internal `load` returns undefined for a missing or unreadable list. Without one, only the chain's history ranks providers. */
   readonly outcomes?: { load(): Promise<OutcomeLog | undefined>; save(log: OutcomeLog): Promise<void> };
+}
+
+/** @internal Stores group records. It returns the same object until a record changes, so that callers can cache by it. */
+export interface GroupStore {
+  /** Returns undefined if the record is missing or unreadable. */
+  load(id: string): Promise<GroupRecord | undefined>;
+  /** Writes the record atomically. Throws `VERSION_UNSUPPORTED` instead of replacing a newer release's. */
+  save(group: GroupRecord): Promise<void>;
+  /** Returns the groups that have templates. See `RecordStore` for `isStrict`. */
+  open(isStrict: boolean): Promise<GroupRecord[]>;
 }
 
 /** The recent outcomes of leases in one market, each with the key that ordered or funded its run. */

@@ -15,5 +15,11 @@ export {
   readCommandSources,
   readReferencedScripts,
 } from "../command/sources.ts";
-export { hasSweepPlaceholder, withCommandLine, withOverrides } from "../command/task-command.ts";
+export {
+  commandOf,
+  hasSweepPlaceholder,
+  restartCommandOf,
+  withCommandLine,
+  withOverrides,
+} from "../command/task-command.ts";
 export { quotedArgument, splitAtArguments } from "../inference/command-text.ts";

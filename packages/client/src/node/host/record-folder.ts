@@ -11,6 +11,7 @@ import { headOf } from "../../run/record-heads.ts";
 import { RunFiles } from "../older-formats/run-files.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 import { taskIdsIn } from "../run-folder.ts";
+import { groupFolder } from "./group-folder.ts";
 import type { RecordIndex } from "./record-index.ts";
 
 const recordPath = (folder: string, id: Hex): string => join(folder, "records", `${id}.json`);
@@ -65,6 +66,7 @@ export function recordFolder(
         return record && headOf(record);
       }),
     watch: (onChange, signal) => watchRecords(join(folder, "records"), onChange, signal),
+    groups: groupFolder(folder, onUnreadable),
     notesOf: (taskId) => new RunFiles(folder, taskId, onUnreadable).notes(),
     outcomes: {
       load: async () => tryReadRecord(OUTCOME_LOG_FORMAT, outcomesPath, onUnreadable),
