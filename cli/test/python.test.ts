@@ -58,6 +58,26 @@ dekuper.run("bound.yaml", stop_on_exit=True)`;
     assert.notEqual((await market.listed("bound")).state, "running");
   });
 
+  it("pass any value of a sweep as it is, and run a list of commands", {
+    skip: unless("python"),
+  }, async () => {
+    await market.write("exact.yaml", task('printf %s "$V" > /output/v'));
+    await market.write("listed.yaml", task("false"));
+    const code = `import dekuper
+for trial in dekuper.sweep("exact.yaml", {"V": ['a,"b" (', [1, "x"], "1..3"]}, to="exact"):
+    trial.wait()
+    print(open(f"exact/{trial.name}/output/v").read())
+dekuper.run_commands(["exit 3", ["echo", "a b"]], "listed.yaml", max_parallel=1, to="listed")
+try:
+    dekuper.find_group("listed").wait()
+except dekuper.DekuperError as error:
+    print(str(error).split(".")[0], error.details["best"], open("listed/listed-2/log").read())`;
+    assert.equal(
+      await python(code),
+      'a,"b" (\n[1,"x"]\n1..3\nlisted: These trials have not succeeded: listed-1 None a b\n\n',
+    );
+  });
+
   it("stop the attached runs of a cancelled CI job, and no others", { skip: unless("python") }, async () => {
     for (const name of ["attached", "detached"]) await market.write(`${name}.yaml`, task("sleep 600"));
     const job = market.user.with({ env: { CI: "true" } }).python(`import dekuper

@@ -144,7 +144,8 @@ export const runCommands: readonly CommandDefinition[] = [
       "show a run: state, workers, loss, money, timeline, result; or a sweep's trials (default: the newest run)",
     summary: "show a run's state, metrics and cost",
     options: [
-      ["--metric <name>", "draw this metric; can be repeated", REPEATABLE_OPTION],
+      ["--metric <name>", "draw this metric, or rank a sweep by it; can be repeated", REPEATABLE_OPTION],
+      ["--csv", "print all trials of a sweep as CSV for a spreadsheet"],
       ["--payments", "read each payment, even if the RPC needs many requests for that"],
     ],
     load: async () => (await import("../commands/runs/show.ts")).show,
@@ -174,7 +175,7 @@ export const runCommands: readonly CommandDefinition[] = [
     options: [
       quietOption,
       ["-d, --detach", "start a background supervisor instead, unless the run has one"],
-      ["--metric <name>", "for a sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+      ["--metric <name>", "for a sweep: metric that ranks the trials, as in `dekuper run`"],
     ],
     more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",
     load: async () => (await import("../commands/runs/attach.ts")).attach,

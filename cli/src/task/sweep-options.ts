@@ -9,7 +9,10 @@ export const sweepOptions = [
     REPEATABLE_OPTION,
   ],
   ["--max-parallel <count>", "run at most this many trials or jobs at once"],
-  ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+  [
+    "--metric <name>",
+    "metric that ranks the trials, such as val_acc; add :max or :min, and :best or :last, to say how",
+  ],
   ["--rerun", "run the trials that have succeeded again, instead of keeping them"],
 ] as const;
 

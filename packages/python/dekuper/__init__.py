@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping, Sequence
-from typing import Literal
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Literal
 
 from dekuper.cancellation import stop_at_exit, stop_if_cancelled
 from dekuper.command import DekuperError, Json, answer
@@ -13,6 +14,7 @@ from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags, _warn
 from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
 from dekuper.snapshots import commit
+from dekuper.sweep_values import sweep_argument
 
 __all__ = [
     "DekuperError",
@@ -27,6 +29,7 @@ __all__ = [
     "find_group",
     "plan",
     "run",
+    "run_commands",
     "sweep",
 ]
 
@@ -167,7 +170,7 @@ def run(
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     flags += _to_flags(to=to, wait=wait)
     submitted = _submit(file, args, env, if_running, flags, is_single=True, detach=detach)
-    started = _run_from_submission(submitted, stop_on_exit, detach)
+    [started] = _runs_from_submission([submitted], stop_on_exit, detach)
     if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
     try:
@@ -182,9 +185,10 @@ def run(
 
 def sweep(
     file: Path,
-    values: Mapping[str, Sequence[object]],
+    values: Mapping[str, Iterable[object]],
     args: Sequence[str] = (),
     *,
+    max_parallel: int | None = None,
     gpu: str | None = None,
     cpu: int | None = None,
     memory: str | None = None,
@@ -220,16 +224,16 @@ def sweep(
     slurm: bool = False,
     resume: bool = False,
     rerun: bool = False,
+    only_failed: bool = False,
+    _commands: str = "",
 ) -> list[Run]:
     """Submits one trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`.
 
-    The trials are launched in the background. One that has succeeded with the same code and data is kept, unless
-    `rerun` is set. With `resume`, the others continue from their saves. `find_group` returns the sweep as a whole.
+    The trials are launched in the background, at most `max_parallel` at once. One that has succeeded with the same
+    code and data is kept, unless `rerun` is set. With `only_failed`, it is kept even if the code has changed. With
+    `resume`, the others continue from their saves. `find_group` returns the sweep as a whole.
     """
-    texts = {name: [str(value) for value in choices] for name, choices in values.items()}
-    if any("," in text for choices in texts.values() for text in choices):
-        raise DekuperError({"code": "USAGE", "message": "A value of a sweep cannot hold a comma."})
-    sweep_arguments = [f"{name}={','.join(choices)}" for name, choices in texts.items()]
+    sweep_arguments = [sweep_argument(name, choices) for name, choices in values.items()]
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
@@ -238,10 +242,23 @@ def sweep(
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    flags += _to_flags(resume=resume, rerun=rerun)
-    return [
-        _run_from_submission(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]
-    ]
+    flags += _to_flags(resume=resume, rerun=rerun, only_failed=only_failed, max_parallel=max_parallel)
+    submitted = _submit(file, args, env, if_running, flags, commands=_commands)
+    return _runs_from_submission(submitted["trials"], stop_on_exit)
+
+
+def run_commands(commands: Iterable[str | Sequence[str]], file: Path | None = None, **options: Any) -> list[Run]:
+    """Submits one job for each command, which is a line of shell or a list of arguments.
+
+    All jobs get the project's files and packages, or those of the task file `file`. The options are those of `sweep`.
+    `find_group` returns the list as a whole, under the task file's name or else as "jobs".
+    """
+    given = [commands] if isinstance(commands, str) else commands
+    lines = [command if isinstance(command, str) else shlex.join(command) for command in given]
+    for line in lines:
+        if len(line.strip().splitlines()) != 1 or line.lstrip().startswith("#") or line.rstrip().endswith("\\"):
+            raise DekuperError({"code": "USAGE", "message": f"Got {line[:60]!r}, expected one line with a command."})
+    return sweep(file or "", {}, _commands="\n".join(line.strip() for line in lines) + "\n", **options)
 
 
 def find(name: str) -> Run:
@@ -291,24 +308,27 @@ def _submit(
     flags: Sequence[str],
     is_single: bool = False,
     detach: bool = False,
+    commands: str = "",
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
     variables = _encode_task_env(env, is_single)
     if not detach:
         stop_if_cancelled()
         variables["DEKUPER_CALLER_ATTACHED"] = "1"
-    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], variables)
+    listed = ["--commands=-"] if commands else []
+    task = ["--", os.fspath(file), *args] if file else []
+    submitted: Json = answer(["run", "--detach", *choice, *flags, *listed, *task], variables, commands)
     if "expiring" in submitted:
         _warn([submitted["expiring"]])
     return submitted
 
 
-def _run_from_submission(submitted: Json, stop_on_exit: bool, detach: bool = False) -> Run:
-    started = _run_of(submitted)
+def _runs_from_submission(submitted: Sequence[Json], stop_on_exit: bool, detach: bool = False) -> list[Run]:
+    started = [_run_of(one) for one in submitted]
     if stop_on_exit:
         stop_at_exit(started)
     if not detach:
-        stop_if_cancelled([started])
+        stop_if_cancelled(started)
     return started
 
 

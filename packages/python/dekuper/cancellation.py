@@ -19,9 +19,9 @@ _attached_ids: list[str] = []
 _previous_handlers: dict[int, Any] = {}
 
 
-def stop_at_exit(run: Run) -> None:
-    """Stops the run when this program exits."""
-    atexit.register(run.stop)
+def stop_at_exit(runs: Iterable[Run]) -> None:
+    """Stops the runs, with one command, when this program exits."""
+    atexit.register(answer, ["stop", *(one for run in runs for one in run._ids())])
     # By default, SIGTERM ends Python without running its `atexit` callbacks.
     if _is_main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))

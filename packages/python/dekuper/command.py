@@ -24,17 +24,19 @@ class DekuperError(Exception):
         super().__init__(f"{error['message']} {self.hint}".strip())
 
 
-def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Generator[Json, None, None]:
+def events(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "") -> Generator[Json, None, None]:
     """Runs `dekuper` with the arguments `words` and yields its events, the last of which is the result.
 
     Closing the generator early terminates the command, but does not stop any run.
     """
     program = shlex.split(os.environ.get("DEKUPER_COMMAND", "dekuper"))
-    with tempfile.TemporaryFile("w+", errors="replace") as stderr_file:
+    with tempfile.TemporaryFile("w+", errors="replace") as stderr_file, tempfile.TemporaryFile() as stdin_file:
+        stdin_file.write(stdin.encode())
+        stdin_file.seek(0)
         try:
             process = subprocess.Popen(
                 [*program, "--events", "--yes", *words],
-                stdin=subprocess.DEVNULL,
+                stdin=stdin_file if stdin else subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=stderr_file,
                 env={**os.environ, "DEKUPER_CALLER": "python", **(env or {})},
@@ -62,7 +64,7 @@ def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Genera
             raise DekuperError({"code": "INTERNAL", "message": message})
 
 
-def answer(words: Sequence[str], env: Mapping[str, str] | None = None) -> Any:
+def answer(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "") -> Any:
     """Runs `dekuper` with the arguments `words`, and returns the result that it would print with --json."""
-    *_, last = events(words, env)
+    *_, last = events(words, env, stdin)
     return last["answer"]

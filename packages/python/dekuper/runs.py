@@ -202,7 +202,7 @@ def _run_of(status: Json) -> Run:
 
 @dataclass(frozen=True)
 class Group:
-    """A handle to a sweep or a job array. Like the command, it looks its name up from the working directory."""
+    """A handle to a sweep, an array or a list. Like the command, it looks its name up from the working directory."""
 
     name: str
 
@@ -219,17 +219,23 @@ class Group:
 
         It then raises `DekuperError` if a trial has not succeeded or its result is missing, unless `check` is false.
         """
+        # Trials start in their order, so waiting for the last few takes few commands, however many there are.
+        while pending := [trial for trial in self._states() if trial["phase"] not in ("ended", "warm")]:
+            _Trial(pending[-1]["id"], pending[-1]["name"], self.name).wait(seconds_between_looks, check=False)
         failures = []
-        for trial in self.runs():
+        for trial in self._states() if check else ():
+            if trial["isDelivered"] and trial["end"]:
+                failures += [] if trial["end"]["kind"] == "succeeded" else [trial["name"]]
+                continue
             try:
-                trial.wait(seconds_between_looks, check=check)
+                Run(trial["id"], trial["name"]).wait(seconds_between_looks)
             except DekuperError as error:
                 if error.code != "RUN_FAILED":
                     raise
-                failures.append(trial.name)
+                failures.append(trial["name"])
         status = self.show()
         if failures:
-            raise _run_failed(self.name, f"These trials have not succeeded: {', '.join(failures)}.", status)
+            raise _run_failed(self.name, _describe_failures(failures), status)
         return status
 
     def extend(self, by: str) -> Json:
@@ -253,8 +259,27 @@ class Group:
         fetched: Json = answer(["fetch", self.name, *_to_flags(to=to)])
         failures = [trial["name"] for trial in fetched["trials"] if _problem_of(trial)] + fetched["skipped"]
         if check and failures:
-            raise _run_failed(self.name, f"These trials have not succeeded: {', '.join(failures)}.", fetched)
+            raise _run_failed(self.name, _describe_failures(failures), fetched)
         return fetched
+
+    def _states(self) -> list[Json]:
+        trials: list[Json] = answer(["show", "--", self.name], {"DEKUPER_POLLING": "1"})["trials"]
+        return trials
+
+
+@dataclass(frozen=True)
+class _Trial(Run):
+    """A trial whose lost supervisor is replaced for its whole sweep, since the trials before it must run first."""
+
+    _sweep: str
+
+    def _ids(self) -> list[str]:
+        return [self._sweep]
+
+
+def _describe_failures(names: Sequence[str], most: int = 10) -> str:
+    more = f" and {len(names) - most} more" if len(names) > most else ""
+    return f"These trials have not succeeded: {', '.join(names[:most])}{more}."
 
 
 def _problem_of(result: Json) -> str | None:

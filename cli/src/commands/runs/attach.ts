@@ -12,7 +12,8 @@ import { providerPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
 import { detachRoles, followRoles } from "./roles.ts";
-import { detachTrials, followTrials } from "./sweep.ts";
+import { detachTrials } from "./sweep.ts";
+import { followTrials } from "./sweep-follow.ts";
 
 /** `dekuper attach [RUN...]`: follows existing runs to their end, and supervises those that have no supervisor. */
 export const attach: Handler<{ detach?: boolean; metric?: string }> = async (context, texts, flags) => {

@@ -21,6 +21,7 @@ import {
   isUnattended,
 } from "@dekuper/client/internal/runs";
 import {
+  DekuperError,
   describeSnapshot,
   type EndReason,
   hasSkippedCheckpoint,
@@ -63,8 +64,14 @@ const POLLING_ENV_VAR = "DEKUPER_POLLING";
 const MAX_SHOWN_WORKERS = 32;
 
 /** Handles `dekuper show [RUN]`: prints a run's state, cost, workers, metrics and timeline. */
-const showRun: Handler<{ payments?: boolean; metric?: string[] }> = async (context, [text = ""], options) => {
+const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }> = async (
+  context,
+  [text = ""],
+  options,
+) => {
   let listed = await findRun(await context.session(), text);
+  if (options.csv)
+    throw new DekuperError("USAGE", "--csv goes with a sweep or a list, and not with one run.");
   if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
   const run = await (await context.dekuper()).read(listed).withCurrentTrust();
   const session = sessionForConsumer(await context.session(), run.consumer);

@@ -1,13 +1,22 @@
 import type { Proposal } from "@dekuper/client";
 import { formatPathList, type PlannedTrial, type SweepPlan } from "@dekuper/client/internal/runs";
-import { describeTrial } from "@dekuper/client/internal/tasks";
+import {
+  COMMAND_KEY,
+  describeTrial,
+  formatCount,
+  isJobList,
+  sweptNamesOf,
+} from "@dekuper/client/internal/tasks";
 import { DekuperError, type Message, msg, option } from "@dekuper/protocol";
 import { type Caller, renderForCaller } from "../../output/caller-messages.ts";
 import { formatCost, withGpus } from "../../output/format.ts";
 import { chosenOffersOf } from "../../runs/plan/offers.ts";
+import { abbreviate } from "./sweep-table.ts";
 
 /** The JSON has all trials. */
-const MAX_NAMED_TRIALS = 12;
+const MAX_NAMED_TRIALS = 3;
+const MAX_SHOWN_VALUES = 6;
+const MAX_LABEL_LENGTH = 40;
 
 /** Returns a sweep's extra plan lines: what happens to its earlier trials, and the maximum cost of the new ones. */
 export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
@@ -15,11 +24,13 @@ export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
   const cheapest = chosenOffersOf(proposal)?.ratePerHour;
   const naming = (subject: string): string => withGpus(subject, { gpu, workers: task.spec.workers });
   const isWhole = trials === (sweep?.trials.length ?? trials);
+  const noun = isJobList(sweep?.trials ?? []) ? "job" : "trial";
   const subject =
     trials === 1
-      ? `The ${naming(isWhole ? "trial" : "trial to launch")} costs`
-      : `${isWhole ? "All" : "The"} ${trials} ${naming(isWhole ? "trials" : "trials to launch")} cost`;
+      ? `The ${naming(isWhole ? noun : `${noun} to launch`)} costs`
+      : `${isWhole ? "All" : "The"} ${formatCount(trials)} ${naming(isWhole ? `${noun}s` : `${noun}s to launch`)} cost`;
   return [
+    ...(sweep && isWhole && trials > 1 ? describeValues(sweep.trials) : []),
     ...(sweep && caller ? describeEarlierTrials(sweep, caller) : []),
     ...(price && trials > 0
       ? [`${subject} ${formatCost(price.atMost * BigInt(trials), token)} at most.`]
@@ -28,6 +39,18 @@ export function describeSweep(proposal: Proposal, caller?: Caller): string[] {
       ? [`That allows for other providers, at up to ${formatCost(price.ratePerHour, token)} an hour.`]
       : []),
   ];
+}
+
+/** Shows how the values were read, so that a wrong split is seen before it is paid for. */
+function describeValues(trials: readonly PlannedTrial[]): string[] {
+  return sweptNamesOf(trials).flatMap((name) => {
+    if (name === COMMAND_KEY) return [];
+    const values = [...new Set(trials.map(({ values }) => values[name] ?? ""))];
+    const shown =
+      values.length > MAX_SHOWN_VALUES ? [...values.slice(0, 2), "…", ...values.slice(-1)] : values;
+    const texts = shown.map((value) => abbreviate(value, MAX_LABEL_LENGTH));
+    return `${name} has ${formatCount(values.length)} value${values.length > 1 ? "s" : ""}: ${texts.join(" | ")}`;
+  });
 }
 
 const REASONS: Readonly<Record<NonNullable<PlannedTrial["reason"]>, string>> = {
@@ -43,7 +66,9 @@ export function describeEarlierTrials(
   caller: Caller,
 ): string[] {
   const line = (head: string, isMeant: (trial: PlannedTrial) => boolean): string | undefined => {
-    const labels = trials.filter(isMeant).map(({ name, values }) => `${name} (${describeTrial(values)})`);
+    const labels = trials
+      .filter(isMeant)
+      .map(({ name, values }) => `${name} (${abbreviate(describeTrial(values), MAX_LABEL_LENGTH)})`);
     return labels.length === 0 ? undefined : `${head}: ${formatPathList(labels, MAX_NAMED_TRIALS)}.`;
   };
   const resumable = trials.flatMap(({ name, canResume }) => (canResume ? name : []));

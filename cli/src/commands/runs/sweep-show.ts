@@ -1,86 +1,103 @@
-import { describeTrial, rankTrials } from "@dekuper/client/internal/tasks";
+import type { RunGroup, RunOverview } from "@dekuper/client";
+import {
+  describeResult,
+  isJobList,
+  outlinesOf,
+  rankTrials,
+  readGoal,
+  trialStateOf,
+  trialsCsv,
+} from "@dekuper/client/internal/tasks";
+import { inParallel } from "@dekuper/protocol";
+import type { CommandContext } from "../../context/context.ts";
 import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
-import { describeActiveRun, displayPath, unambiguousRunName } from "../../runs/find-run.ts";
-import { formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
-import { describeTie, printTrialTable } from "./sweep-answer.ts";
+import { describeActiveRun, unambiguousRunName } from "../../runs/find-run.ts";
+import { printConditions, runJson } from "../../runs/run-view.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
+import { printRanking, printTotal, printWinner, rankingJson, type TrialRow } from "./sweep-table.ts";
 
 /** Each trial that has not been downloaded costs requests to its provider. */
 const MAX_READ_AT_ONCE = 4;
+/** How many runs get lines of their own below the table. */
+const MAX_DESCRIBED_RUNS = 3;
 
-/** `dekuper show SWEEP`: prints each trial's values, last metric, state and cost, and the total. */
-export const showGroup: GroupHandler<{ metric?: string[] }> = async (
+type ShownTrial = TrialRow & { readonly run: RunOverview };
+
+/** `wanted` names the metrics to read besides the losses. Without it, none is read. */
+async function readTrials(
+  context: CommandContext,
+  { members }: RunGroup,
+  wanted: readonly string[] | undefined,
+): Promise<ShownTrial[]> {
+  const dekuper = await context.dekuper();
+  const trials: ShownTrial[] = [];
+  await inParallel(members.entries(), MAX_READ_AT_ONCE, async ([at, { run, values, cost }]) => {
+    const { name, phase, queue, leases, local, end: { kind: endKind } = {} } = run;
+    const isDelivered = local?.download === "done";
+    // A silent provider must not hide the other trials.
+    const figures =
+      wanted && (isDelivered || leases.length > 0)
+        ? await dekuper
+            .read(run, context.signal)
+            .metrics(wanted, { isLocalOnly: isDelivered })
+            .then(outlinesOf, () => new Map())
+        : new Map();
+    const state = trialStateOf(phase, endKind);
+    const place = queue && state === "waiting" ? ` (#${queue.position})` : "";
+    const result = state === "running" ? phase : describeResult(state, endKind) + place;
+    trials[at] = { run, name, values, cost, figures, endKind, state, result, folder: local?.folder };
+  });
+  return trials;
+}
+
+/** `dekuper show SWEEP`: prints the best trials with their values, metric, state and cost, or all of them as CSV. */
+export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = async (
   context,
   group,
   _,
-  { metric: [goal] = [] },
+  { metric: goals = [], csv },
 ) => {
   const session = await context.session();
-  const { dekuper, token } = session;
-  const wanted = goal === undefined ? [] : [goal.replace(/:(min|max)$/i, "")];
-  context.progress.step("reading the metrics");
-  const read = async ({ run, values, cost }: (typeof group.members)[number]) => {
-    const options = { isLocalOnly: run.leases.length === 0 || run.local?.download === "done" };
-    // A silent provider must not hide the other trials.
-    const figures = await dekuper
-      .read(run, context.signal)
-      .metrics(wanted, options)
-      .catch(() => new Map());
-    return { run, name: run.name, values, cost, figures, endKind: run.end?.kind };
-  };
-  const trials: Awaited<ReturnType<typeof read>>[] = [];
-  for (let at = 0; at < group.members.length; at += MAX_READ_AT_ONCE)
-    trials.push(...(await Promise.all(group.members.slice(at, at + MAX_READ_AT_ONCE).map(read))));
-  const { metric, direction, ranked, best, isTied } = rankTrials(trials, goal);
-  const unfinished = trials.find(({ run }) => run.end !== undefined && run.end.kind !== "succeeded");
+  const { token } = session;
+  // Python polls for the trials' states.
+  const needsMetrics = csv || goals.length > 0 || !(isJobList(group.members) || context.env.DEKUPER_POLLING);
+  if (needsMetrics) context.progress.step("reading the metrics");
+  const wanted = goals.map((goal) => readGoal(goal).metric);
+  const trials = await readTrials(context, group, needsMetrics ? wanted : undefined);
+  const ranking = rankTrials(trials, goals[0]);
+  const { best } = ranking;
+  const unfinished = trials.find(({ endKind }) => endKind !== undefined && endKind !== "succeeded");
   // Advice is optional, and must not hide the table.
   const failure =
-    unfinished && !group.isActive
+    unfinished && !group.isActive && !csv
       ? await explainFailedTrial(context, unfinished.run).catch(() => undefined)
       : undefined;
-  const json = ranked.map(({ run, values, cost, value, isDiverged }) => ({
-    ...runJson(run),
-    values,
-    cost,
-    isDiverged,
-    folder: run.local?.folder ?? null,
-    ...(Number.isFinite(value) && { value }),
-  }));
   const name = groupName(group);
-  const bestName = await unambiguousRunName(session, (best ?? (trials[0] as (typeof trials)[number])).run);
+  const bestName = await unambiguousRunName(session, (best ?? unfinished ?? (trials[0] as ShownTrial)).run);
   context.progress.clear();
   return {
     json: {
       name: group.name,
       isActive: group.isActive,
       cost: group.cost,
-      metric: metric || null,
-      direction: direction ?? null,
-      best: (best && json[ranked.indexOf(best)]) ?? null,
-      isTied,
-      trials: json,
+      ...rankingJson(ranking, ({ run, folder = null }) => ({ ...runJson(run), folder })),
       outdated: group.outdated.map(runJson),
       advice: failure?.advice ?? null,
       project: trials[0]?.run.local?.origin.project ?? null,
     },
     print: (out) => {
-      const rows = ranked.map((trial) => ({
-        ...trial,
-        result: `${formatRunState(out, trial.run)}${trial.isDiverged ? ", diverged" : ""}`,
-      }));
-      printTrialTable(out, rows, metric, token);
-      out.line();
-      out.paragraph(`Total: ${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}`);
-      const folder = best?.run.local?.download === "done" && best.run.local.folder;
-      if (best !== undefined && ranked.length > 1)
-        out.paragraph(
-          `${out.bold(describeTrial(best.values))} has the ${direction === "max" ? "highest" : "lowest"} ${metric}${group.isActive ? " so far" : ""}.${folder ? ` Its result: ${displayPath(folder)}` : ""}`,
-        );
-      if (isTied && !group.isActive) out.warningParagraph(describeTie(metric, ranked));
-      for (const run of runsOfGroup(group)) if (run.isActive) printConditions(out, run, run.name);
-      if (group.outdated.length > 0) out.warningParagraph("\nStill running with earlier code or data:");
-      for (const run of group.outdated) out.paragraph(describeActiveRun(session, run));
+      if (csv) return void out.streams.stdout.write(trialsCsv(ranking, token));
+      printRanking(out, ranking, name, token);
+      printTotal(out, trials, `${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}`);
+      const folder = best?.run.local?.download === "done" ? best.folder : undefined;
+      if (trials.length > 1) printWinner(out, ranking, folder, group.isActive);
+      const troubled = runsOfGroup(group).filter(({ isActive, conditions }) => isActive && conditions[0]);
+      for (const run of troubled.slice(0, MAX_DESCRIBED_RUNS)) printConditions(out, run, run.name);
+      const { outdated } = group;
+      if (outdated.length > 0) out.warningParagraph("\nStill running with earlier code or data:");
+      for (const run of outdated.slice(0, MAX_DESCRIBED_RUNS)) out.paragraph(describeActiveRun(session, run));
+      if (outdated.length > MAX_DESCRIBED_RUNS) out.line(`and ${outdated.length - MAX_DESCRIBED_RUNS} more`);
       for (const text of [failure?.error, failure?.advice?.cause])
         if (text) out.paragraph(`${failure?.name}: ${text}`);
       const isOwed = trials.some(

@@ -1,15 +1,7 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import { costOfAttempts, formatProviderNames } from "@dekuper/client/internal/runs";
-import {
-  describeTrial,
-  goalOf,
-  maskTrialValues,
-  type TrialValues,
-  trialsOf,
-} from "@dekuper/client/internal/tasks";
-import { metricsOnDisk } from "@dekuper/client/node/internal/results";
-import { DekuperError, isDekuperError, shellQuote } from "@dekuper/protocol";
+import { goalOf, maskTrialValues, trialsOf } from "@dekuper/client/internal/tasks";
+import { DekuperError, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { plural } from "../../output/format.ts";
@@ -18,13 +10,12 @@ import { displayPath } from "../../runs/find-run.ts";
 import { launchWithManagedOffer, stayOnNoticeOf } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
-import { Reporter, WARNING_NOTICES } from "../../runs/reporter.ts";
+import { Reporter } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
 import type { ResumeFlags } from "../../task/resume-flag.ts";
 import type { ResolvedTask } from "../../task/task-flags.ts";
-import { reportSweep, type TrialResult } from "./sweep-answer.ts";
+import { followTrials } from "./sweep-follow.ts";
 import { describeEarlierTrials, describeSweep } from "./sweep-messages.ts";
-import { explainFailedTrial } from "./sweep-remedy.ts";
 
 interface SweepFlags
   extends ResumeFlags,
@@ -130,108 +121,11 @@ export async function detachTrials(
       out.paragraph(`${name}: ${plural(runs.length, "run")} ${where}`);
       if (notice !== undefined && !isManaged) out.warningParagraph(notice);
       const flag = metric === undefined ? "" : ` --metric ${shellQuote(metric)}`;
-      out.next("dekuper list", `dekuper attach ${name}${flag}`, `dekuper stop ${name}`);
+      out.next(
+        name.includes(" ") ? "dekuper list" : `dekuper show ${name}${flag}`,
+        `dekuper attach ${name}${flag}`,
+        `dekuper stop ${name}`,
+      );
     },
   };
-}
-
-interface SubmittedSweep {
-  readonly told?: object | undefined;
-  readonly values?: readonly TrialValues[];
-  readonly again?: string | undefined;
-}
-
-/**
- * Follows several runs to their end without printing their logs, then ranks them. `values` supplies each trial's swept
- * values, which some stored runs lack.
- */
-export async function followTrials(
-  context: CommandContext,
-  runs: readonly RunHandle[],
-  metric: string | undefined,
-  { told, values, again }: SubmittedSweep = {},
-): Promise<CommandResult> {
-  const { progress } = context;
-  const wanted = metric === undefined ? [] : [goalOf(metric).metric];
-  let ended = 0;
-  const showProgress = () =>
-    progress.step("running the trials", `${ended} of ${runs.length} have ended`, { mayFail: true });
-  const trials = runs.map(async (run, at) => {
-    const trial = await followTrial(context, run, values?.[at], wanted, showProgress);
-    ended++;
-    showProgress();
-    return trial;
-  });
-  showProgress();
-  await Promise.allSettled(trials);
-  const known = await Promise.all(runs.map((run) => run.local()));
-  const names = new Set(known.map(({ name, trial }) => trial?.sweep ?? name));
-  const ends = await Promise.all(trials);
-  const { dekuper, token } = await context.session();
-  const listed = await dekuper.account.listAll();
-  const own = known.map(({ id }) => listed.find(({ local }) => local?.id === id));
-  const results = ends.map((end, at) => ({ ...end, cost: own[at] ? costOfAttempts(listed, own[at]) : 0n }));
-  // The advice for a trial that has saved its work has `--resume`, which suits the others too.
-  const unfinished = own.flatMap((run, at) => (run && ends[at]?.endKind !== "succeeded" ? run : []));
-  const failed = unfinished.find(({ local }) => local?.hasCheckpoint) ?? unfinished[0];
-  // Advice is optional, and must not hide results that have been paid for.
-  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
-  return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
-}
-
-async function followTrial(
-  context: CommandContext,
-  run: RunHandle,
-  given: TrialValues | undefined,
-  wanted: readonly string[],
-  showProgress: () => void,
-): Promise<Omit<TrialResult, "cost">> {
-  const { out, progress, signal } = context;
-  const { name, trial, folder = "", end: before } = await run.local();
-  const values = given ?? trial?.values ?? {};
-  const known = { name, values, folder, figures: new Map(), endKind: "unknown" };
-  if (run.admission.isDone) {
-    const problem = `It did not succeed last time, and was not repeated. ${before?.words ?? ""}`.trim();
-    return {
-      ...known,
-      folder: run.admission.to ?? folder,
-      figures: await metricsOnDisk(join(folder, "output"), wanted),
-      endKind: before?.kind ?? known.endKind,
-      isKept: true,
-      ...(before?.kind !== "succeeded" && { problem }),
-    };
-  }
-  const say = (words: string, isWarning: boolean): void => {
-    progress.clear();
-    if (isWarning) out.warn(`${name}: ${words}`);
-    else out.note(`${name}: ${words}`);
-    showProgress();
-  };
-  try {
-    let isBegun = false;
-    for await (const event of run.events()) {
-      if (event.kind === "message") say(event.words, event.isWarning);
-      if (event.kind === "notice" && WARNING_NOTICES.includes(event.notice)) say(event.words, true);
-      if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
-      isBegun = true;
-      const { launched: own } = await run.local();
-      say(`${describeTrial(values)}${own ? ` at ${formatProviderNames(own)}` : ""}`.trim(), false);
-    }
-    const { end, delivery } = await run.result();
-    if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };
-    const { isLogWithheld, withheldFiles, outputPath, incidents } = delivery;
-    const measured = {
-      ...known,
-      folder: delivery.folder,
-      figures: await metricsOnDisk(outputPath, wanted),
-      endKind: end.kind,
-      ...(incidents && { incidents }),
-      ...(isLogWithheld && { isLogWithheld }),
-      ...(withheldFiles && { withheldFiles }),
-    };
-    return end.kind === "succeeded" ? measured : { ...measured, problem: end.words };
-  } catch (error) {
-    if (signal.aborted || !isDekuperError(error)) throw error;
-    return { ...known, problem: error.message };
-  }
 }

@@ -53,6 +53,7 @@ describe("the trials of a sweep", () => {
   it("have no value in JSON once they have diverged", () => {
     const trials = ["NaN", "2"].map((loss) => ({
       ...{ name: loss, values: {}, folder: "", cost: 1n, endKind: "succeeded" },
+      ...({ state: "succeeded", result: "succeeded" } as const),
       figures: readMetrics(`{"step": 1, "loss": 1}\n{"step": 2, "loss": ${loss}}`),
     }));
     const { json: answer } = reportSweep("x", trials, undefined, {}, {

@@ -15,7 +15,7 @@ export type SweepValues = readonly string[] | { readonly commands: readonly stri
 /** Where the values of a list's job have its command. No variable or override can have this name. */
 export const COMMAND_KEY = "command line";
 
-const formatCount = (count: number | bigint): string => count.toLocaleString("en-US");
+export const formatCount = (count: number | bigint): string => count.toLocaleString("en-US");
 
 /** Returns every combination of the values, in order, or one trial for each command. Throws `USAGE`. */
 export function trialsOf(values: SweepValues): readonly TrialValues[] {

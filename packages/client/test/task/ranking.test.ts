@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { goalOf, rankTrials } from "../../src/task/ranking.ts";
+import { goalOf } from "../../src/task/metric-goal.ts";
+import { outlinesOf, rankTrials } from "../../src/task/ranking.ts";
 
 const trial = (lr: string, curves: Record<string, number[]>, endKind?: string) => ({
   values: { lr },
@@ -20,7 +21,7 @@ describe("the direction of a metric", () => {
       min: "loss reward_loss eval/loss valLoss logloss perplexity wer top1_error fid_score rmse losses/value_loss step_time",
     };
     for (const [direction, all] of Object.entries(names))
-      for (const metric of all.split(/\s+/)) assert.deepEqual(goalOf(metric), { metric, direction });
+      for (const metric of all.split(/\s+/)) assert.equal(goalOf(metric).direction, direction, metric);
   });
 
   it("must be given for any other name, and overrides the usual one", () => {
@@ -29,7 +30,7 @@ describe("the direction of a metric", () => {
         code: "USAGE",
         hint: `Write --metric ${name}:max or --metric ${name}:min.`,
       });
-    assert.deepEqual(goalOf("a:b:MAX"), { metric: "a:b", direction: "max" });
+    assert.deepEqual(goalOf("a:b:MAX:best"), { metric: "a:b", direction: "max", rankedBy: "best" });
     assert.equal(goalOf("loss:max").direction, "max");
     for (const wrong of ["", ":max", "loss:", "loss:maximize"])
       assert.throws(() => goalOf(wrong), /expected NAME, NAME:max or NAME:min/);
@@ -76,4 +77,80 @@ describe("the ranking of trials", () => {
     assert.equal(rankTrials(trials, "fitness:max").best?.values.lr, "2");
     assert.equal(rankTrials([trial("1", { epoch: [1], mAP: [0.2] })]).metric, "mAP");
   });
+});
+
+describe("a validation metric", () => {
+  const trials = [
+    trial("steady", { loss: [0.5, 0.1], val_loss: [0.9, 0.6, 0.5, 0.41] }),
+    trial("overfits", { loss: [0.5, 0.2], val_loss: [0.6, 0.35, 0.2, 0.2, 0.44, 0.58] }),
+  ];
+
+  it("ranks a sweep by default, with its best value", () => {
+    for (const given of [trials, trials.map((one) => ({ ...one, figures: outlinesOf(one.figures) }))])
+      assert.partialDeepStrictEqual(rankTrials(given), {
+        metric: "val_loss",
+        best: { values: { lr: "overfits" }, score: 0.2, peak: { step: 2, value: 0.2 }, value: 0.58 },
+      });
+  });
+
+  it("counts with its last value if the user says so, as any other metric does", () => {
+    assert.equal(orderOf(rankTrials(trials, "val_loss:last")), "steady,overfits");
+    const by = (names: string) => new Set(names.split(" ").map((name) => goalOf(name).rankedBy));
+    assert.deepEqual(
+      by("val/acc eval_f1 valLoss valloss validation_error dev_bleu loss:best"),
+      new Set(["best"]),
+    );
+    assert.deepEqual(
+      by("loss test_acc value_loss retrieval_recall eval_samples_per_second"),
+      new Set(["last"]),
+    );
+  });
+});
+
+describe("trials that differ only in a seed or a fold", () => {
+  const seeded = (lr: string, name: string, ...losses: number[]) =>
+    losses.map((loss, at) => ({ ...trial(lr, { loss: [loss] }), values: { lr, [name]: `${at}` } }));
+
+  it("count with their mean, so that a lucky one does not win", () => {
+    for (const name of "SEED ++seed data.fold cv_fold FOLD_IDX random_state randomSeed PYTHONHASHSEED".split(
+      " ",
+    )) {
+      const ranking = rankTrials([...seeded("lucky", name, 0.25, 1), ...seeded("good", name, 0.5, 0.375)]);
+      assert.equal(orderOf(ranking), "good,good,lucky,lucky", name);
+      assert.partialDeepStrictEqual(ranking, {
+        averagedOver: [name],
+        best: { score: 0.375 },
+        means: [{ values: { lr: "good" }, mean: 0.4375, count: 2 }, { mean: 0.625 }],
+      });
+      assert.equal(ranking.means[1]?.deviation?.toFixed(4), "0.5303");
+    }
+  });
+
+  it("are not told by a name that counts seeds or folds", () => {
+    for (const name of ["n_folds", "num_seed", "seed_size", "unfold", "speed"])
+      assert.deepEqual(rankTrials(seeded("1", name, 1, 2)).means, [], name);
+  });
+
+  it("come after the others if one of them has diverged", () => {
+    const ranking = rankTrials([
+      ...seeded("wild", "seed", 0.1, Number.NaN),
+      ...seeded("calm", "seed", 0.5, 0.6),
+    ]);
+    assert.equal(orderOf(ranking), "calm,calm,wild,wild");
+    assert.partialDeepStrictEqual(ranking.means[1], { count: 1, mean: 0.1 });
+  });
+
+  it("are tied if all means are equal", () => {
+    assert.equal(rankTrials([...seeded("1", "seed", 1, 2), ...seeded("2", "seed", 1, 2)]).isTied, true);
+  });
+});
+
+it("the jobs of a list or an array stay in their order, unless a metric is asked for", () => {
+  for (const name of ["command line", "SLURM_ARRAY_TASK_ID"]) {
+    const jobs = [2, 1].map((loss) => ({ ...trial("", { loss: [loss] }), values: { [name]: `${loss}` } }));
+    const { ranked, ...ranking } = rankTrials(jobs);
+    assert.partialDeepStrictEqual(ranking, { isRanked: false, metric: "", best: undefined });
+    assert.equal(ranked[0]?.values[name], "2");
+    assert.equal(rankTrials(jobs, "loss").best?.values[name], "1");
+  }
 });

@@ -11,7 +11,9 @@ export function toCsv(rows: readonly (readonly CsvCell[])[]): string {
  */
 function csvCell(value: CsvCell): string {
   const text = String(value ?? "");
-  const isNumber = /^-?\d+(\.\d+)?$/.test(text);
+  const isNumber = /^-?\d+(\.\d+)?(e[-+]?\d+)?$/.test(text);
   const safe = !isNumber && /^\s*[=+\-@\t\r\n|]/.test(text) ? `'${text}` : text;
-  return /[",\r\n]|^\s|\s$/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+  // A spreadsheet that splits at semicolons or tabs starts a cell after each, even between these quotes.
+  const whole = safe.replace(/([;\t] *)(?=[=+\-@|])/g, "$1'");
+  return /[",\r\n]|^\s|\s$/.test(whole) ? `"${whole.replaceAll('"', '""')}"` : whole;
 }

@@ -1,9 +1,10 @@
-import { isAlias, isCollection, isMap, isPair, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
+import { isAlias, isCollection, isMap, isNode, isPair, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
+import { MAX_TASK_FILE_BYTES } from "./limits.ts";
 
 /** Maximum depth of lists and maps. A task needs three levels, and the functions that walk a document recurse. */
 const MAX_YAML_DEPTH = 32;
 /** Maximum number of YAML aliases. It is limited because the YAML library scans all anchors for each alias. */
-const MAX_YAML_ALIASES = 256;
+const MAX_YAML_ALIASES = 512;
 
 /** A YAML node that is not allowed in a task file. */
 export interface InvalidYamlNode {
@@ -11,19 +12,44 @@ export interface InvalidYamlNode {
   readonly expected: string;
 }
 
-/** Finds a duplicate key, excessive nesting or too many aliases. The YAML library's own duplicate check takes quadratic time. */
+/**
+ * Finds a duplicate key, excessive nesting, or aliases that name nothing or stand for too much. The YAML library's own
+ * duplicate check takes quadratic time.
+ */
 export function findInvalidYamlNode(root: unknown): InvalidYamlNode | undefined {
-  let aliases = 0;
+  let [aliases, copied, deepest] = [0, 0, 0];
+  /** What each anchor stands for, with its own aliases expanded: its characters, and its levels. */
+  const anchors = new Map<string, { readonly length: number; readonly height: number }>();
+  const tooDeep = `at most ${MAX_YAML_DEPTH} levels of lists and maps`;
   const search = (node: unknown, depth: number): InvalidYamlNode | undefined => {
+    if (!isNode(node) || !node.anchor) return searchInside(node, depth);
+    // An alias inside its own anchor would never end.
+    anchors.set(node.anchor, { length: Number.POSITIVE_INFINITY, height: 0 });
+    const [copiedBefore, deepestBefore, [start = 0, end = 0] = []] = [copied, deepest, node.range ?? []];
+    deepest = depth;
+    const bad = searchInside(node, depth);
+    anchors.set(node.anchor, { length: end - start + copied - copiedBefore, height: deepest - depth });
+    deepest = Math.max(deepest, deepestBefore);
+    return bad;
+  };
+  const searchInside = (node: unknown, depth: number): InvalidYamlNode | undefined => {
     if (isPair(node)) {
       if (isCollection(node.key)) return { node: node.key, expected: "quotes around a text with brackets" };
       return search(node.key, depth) ?? search(node.value, depth);
     }
-    if (isAlias(node) && ++aliases > MAX_YAML_ALIASES)
-      return { node, expected: `at most ${MAX_YAML_ALIASES} aliases` };
+    if (isAlias(node)) {
+      const named = anchors.get(node.source);
+      if (named === undefined) return { node, expected: "quotes around a text that begins with *" };
+      if (++aliases > MAX_YAML_ALIASES) return { node, expected: `at most ${MAX_YAML_ALIASES} aliases` };
+      copied += named.length;
+      deepest = Math.max(deepest, depth + named.height);
+      if (copied > MAX_TASK_FILE_BYTES)
+        return { node, expected: "aliases that stand for at most 1 MB in all" };
+      return deepest > MAX_YAML_DEPTH ? { node, expected: `${tooDeep}, with aliases` } : undefined;
+    }
     if (!isCollection(node)) return undefined;
-    if (depth > MAX_YAML_DEPTH)
-      return { node, expected: `at most ${MAX_YAML_DEPTH} levels of lists and maps` };
+    deepest = Math.max(deepest, depth);
+    if (depth > MAX_YAML_DEPTH) return { node, expected: tooDeep };
     const keys = new Set<unknown>();
     for (const item of node.items) {
       const key = isMap(node) && isPair(item) && isScalar(item.key) ? item.key : undefined;

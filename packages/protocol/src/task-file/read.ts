@@ -8,6 +8,7 @@ import { isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap, YAMLSeq
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 import { locationPrefix, msg } from "../base/message.ts";
+import { expandAliases } from "./aliases.ts";
 import {
   fieldNames,
   hasScriptStyleKey,
@@ -120,6 +121,7 @@ function parseNativeTaskFile(
   { duration }: TaskFileContext,
 ): TaskFile {
   const { document, root, lineOf } = yaml;
+  expandAliases(root);
   for (const [field, got] of Object.entries(otherFormatMarkers))
     if (root.has(field))
       throw invalidTaskFileError(fileName, [
@@ -204,12 +206,10 @@ export function withLine(error: DekuperError, text: string, fileName: string): D
 
 function asPlainValue({ document }: YamlFile, fileName: string): unknown {
   try {
-    return document.toJS({ maxAliasCount: 10 });
+    return document.toJS();
   } catch (error) {
     const got = truncateToFirstLine(error instanceof Error ? error.message : String(error));
-    throw invalidTaskFileError(fileName, [
-      { line: 1, field: "", got, expected: "quotes around a text that begins with *" },
-    ]);
+    throw invalidTaskFileError(fileName, [{ line: 1, field: "", got, expected: "a map after <<" }]);
   }
 }
 

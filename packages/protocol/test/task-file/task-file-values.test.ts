@@ -87,7 +87,13 @@ describe("a large task file", () => {
     [
       "aliases of aliases",
       `a0: &a0 [b]\n${lines(60, (at) => `a${at + 1}: &a${at + 1} [*a${at}, *a${at}]`)}`,
-      /alias/,
+      /task.yaml:\d\d: .*expected aliases that stand for at most 1 MB/,
+    ],
+    ["aliases of themselves", "inputs: &a [*a]", /aliases that stand for/],
+    [
+      "levels of aliases",
+      `a0: &a0 b\n${lines(60, (at) => `a${at + 1}: &a${at + 1} [*a${at}]`)}`,
+      /levels of lists/,
     ],
   ] as const)
     it(`is refused in a few lines if it has too many ${what}`, () =>

@@ -122,7 +122,7 @@ function parseYamlAsStrings(text: string, to: Translation): YamlFields[] {
           value.value = `${value.value}`
             .replace(/^([Tt]rue|TRUE|[Yy]es|YES|[Oo]n|ON)$/, "True")
             .replace(/^([Ff]alse|FALSE|[Nn]o|NO|[Oo]ff|OFF)$/, "False");
-      return document.toJS({ maxAliasCount: 10 });
+      return document.toJS({ maxAliasCount: -1 }); // `readYaml` has bounded them
     });
   } catch (error) {
     return to.refuse("YAML", `cannot read it: ${(error as Error).message.split("\n")[0]?.replace(/:$/, "")}`);
