@@ -22,16 +22,30 @@ export {
   notebookTokenOf,
   SHELL_TASK,
 } from "../task/interactive.ts";
+export { goalOf, readGoal } from "../task/metric-goal.ts";
 export { layOutPicked, pickedProject } from "../task/picked-inputs.ts";
 export { describeCommand, describeSetup, sanitizeForDisplay } from "../task/preview.ts";
-export { goalOf, rankTrials } from "../task/ranking.ts";
+export { isJobList, outlinesOf, type RankedTrial, type Ranking, rankTrials } from "../task/ranking.ts";
 export { describeHubRefusal, type HubLogin } from "../task/sources/hub-files.ts";
 export type { PreparedTask } from "../task/task.ts";
 export {
+  describeResult,
+  describeTally,
+  describeWinner,
+  formatScore,
+  type ReportedTrial,
+  sweptNamesOf,
+  type TrialState,
+  type TrialTally,
+  tallyOf,
+  trialStateOf,
+  trialsCsv,
+} from "../task/trial-report.ts";
+export {
   COMMAND_KEY,
   describeTrial,
+  formatCount,
   maskTrialValues,
-  type SweepValues,
   type TrialValues,
   taskOfTrial,
   trialsOf,
