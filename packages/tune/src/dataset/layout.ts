@@ -18,6 +18,7 @@ import {
   chosenColumnsOf,
   findColumn,
   findLayout,
+  isPosition,
   isUsualName,
   type Layout,
   type RoleChoices,
@@ -196,7 +197,9 @@ export function unknownRolesError(
         .slice(0, 12)
         .join(", ")}`
     : quotedList(all, 20);
-  return new DekuperError("DATA_INVALID", `${cause}. The file has ${described || "none"}.`, {
+  const empty = columns.flatMap(({ name, values }) => (head.length > 0 && values.length === 0 ? name : []));
+  const emptiness = empty.length > 0 ? ` The first rows have nothing in ${quotedList(empty, 4)}.` : "";
+  return new DekuperError("DATA_INVALID", `${cause}. The file has ${described || "none"}.${emptiness}`, {
     details: {
       fault: "columns",
       columns: JSON.stringify([...new Set([...names, ...all])]),
@@ -241,8 +244,9 @@ export function layoutOf(facts: RecordFacts, head: readonly Fields[], choices: L
     names.map((name) => (hidden.includes(name) && !chosen.includes(name) ? "" : name));
   const visible = hiding([...ignored, splitColumn]);
   const contents = contentsOf(visible.filter(Boolean), head);
+  // An empty column with a name may be where the labels should have been.
   const codes = [...contents].flatMap(([name, { content }]) =>
-    content === "code" || content === "empty" ? name : [],
+    content === "code" || (content === "empty" && isPosition(name)) ? name : [],
   );
   const image =
     chosen.length === 0 || columns.label ? free.find((name) => imageIn(head[0]?.[name])) : undefined;

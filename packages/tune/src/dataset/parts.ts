@@ -1,5 +1,6 @@
 /** Finds the parts of a data set: one file, the splits and shards in a folder or an archive, or folders of images. */
 import type { ReadOptions, Records } from "./fields.ts";
+import { decodedPath } from "./folder-names.ts";
 import { dataError, quotedList } from "./problems.ts";
 import {
   type DataFile,
@@ -70,7 +71,15 @@ function partsIn(folder: DataFolder): Parts {
 
 /** Training parts come first. A single file is opened at once, with `options`. */
 export async function partsOf(source: DataSource, options: ReadOptions): Promise<Parts> {
-  if ("files" in source) return partsIn(source);
+  const { encoding } = options;
+  if ("files" in source)
+    return partsIn({
+      files: source.files.map((file) =>
+        file.rawPath && encoding
+          ? { ...file, path: decodedPath(file.rawPath, encoding), rawPath: undefined }
+          : file,
+      ),
+    });
   const opened = await openFile(source, options);
   return "files" in opened
     ? partsIn(opened)

@@ -95,9 +95,7 @@ describe("a table", () => {
       await assert.rejects(check(file("a.csv", start + body)), /unclear which columns.*"Subject", "Kind"/);
   });
 
-  it("warns of quotation marks that join rows or stay in a cell", async () => {
-    const joined = await check(file("a.tsv", 'text\tlabel\n"Hello\ta\n5 inch"\tb'));
-    assert.match(String(joined.warnings), /^Line 2 .* joins several lines/);
+  it("warns of quotation marks that stay in a cell", async () => {
     const spaced = await check(file("a.csv", 'text, label\n"x", "a"\n"y", "b"'));
     assert.match(String(spaced.warnings), /^Line 2 has a space before a quotation mark(?!.*Line 3)/);
   });

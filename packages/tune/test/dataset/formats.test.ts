@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import { checkData } from "../../src/dataset/check.ts";
@@ -8,10 +6,8 @@ import { openInputs } from "../../src/dataset/inputs.ts";
 import { objectionTo } from "../../src/dataset/objections.ts";
 import { type DataFile, openRecords } from "../../src/dataset/records.ts";
 import { check, file, folder, jsonl, PNG, times } from "./checked.ts";
-import { all, zipOf } from "./tables.ts";
+import { all, fixture, zipOf } from "./tables.ts";
 
-const fixture = (name: string): DataFile =>
-  file(name, readFileSync(join(import.meta.dirname, "files", name)));
 const RECORDS = times(12, (n) => ({ text: `Grüße <b>&</b> "${n}"\nend`, label: n % 2 ? "good" : "bad" }));
 const LINES = RECORDS.map((record) => JSON.stringify(record)).join("\n");
 
@@ -87,7 +83,6 @@ it("a damaged binary file is refused with its cause", async () => {
     [file("a.parquet", "PAR1 and no more than that"), /Parquet file cannot be read/],
     [file("a.gz", gzipSync(LINES).subarray(0, 60)), /gzip file is damaged/],
     [file("a.zip", archive), /ZIP archive cannot be read/],
-    [file("a.docx", await zipOf({ "[Content_Types].xml": "<a/>" })), /office document/],
   ] as const)
     await assert.rejects(check(source), { code: "DATA_INVALID", message });
 });

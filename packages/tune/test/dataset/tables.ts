@@ -1,4 +1,6 @@
 /** Generated tables, and a writer for each format. Files of other programs' writers are in `files/`. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { BlobReader, Uint8ArrayWriter, ZipWriter } from "@zip.js/zip.js/lib/zip-core-native.js";
 import fc from "fast-check";
@@ -39,6 +41,9 @@ export const tables: fc.Arbitrary<Table> = headers.chain((header) => {
     )
     .map(([rows, last]) => ({ header, rows: [...rows, last] }));
 });
+
+export const fixture = (name: string): DataFile =>
+  file(name, readFileSync(join(import.meta.dirname, "files", name)));
 
 export async function zipOf(files: Record<string, string | Uint8Array>): Promise<Uint8Array> {
   const writer = new ZipWriter(new Uint8ArrayWriter(), { useWebWorkers: false });
@@ -88,10 +93,10 @@ function thrift(value: Thrift): number[] {
 }
 
 /** Writes one row group of required texts, each column as one plain page. */
-function parquetOf({ header, rows }: Table): Uint8Array {
+export function parquetOf({ header, rows }: Table, claimedRows: number = rows.length): Uint8Array {
   const sizeOf = ({ length }: { length: number }): Buffer => Buffer.from(Uint32Array.of(length).buffer);
   const bytes = [...Buffer.from("PAR1")];
-  const count = BigInt(rows.length);
+  const count = BigInt(claimedRows);
   const columns = header.map((name, at) => {
     const texts = rows.map((row) => Buffer.from(row[at] ?? ""));
     const page = Buffer.concat(texts.flatMap((text) => [sizeOf(text), text]));

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { appendFileSync, createReadStream, mkdirSync } from "node:fs";
 import { readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -8,15 +9,16 @@ import { formatCount } from "../../../output/format.ts";
 import { dataOptionsOf, type TuneFlags } from "./flags.ts";
 import { openSeekable } from "./seekable-file.ts";
 
-/** Follows links, except those to a folder that it is already in. */
-async function* filesBelow(root: string, folder = "", above: readonly string[] = []): AsyncGenerator<string> {
-  const real = await realpath(join(root, folder));
+/** Follows links, except those to a folder that it is already in. Paths are bytes, because a name need not be UTF-8. */
+async function* filesBelow(folder: Buffer, above: readonly string[] = []): AsyncGenerator<Buffer> {
+  const real = await realpath(folder, "latin1");
   if (above.includes(real)) return;
-  for (const entry of await readdir(real, { withFileTypes: true })) {
-    if (entry.name.startsWith(".")) continue;
-    const facts = entry.isSymbolicLink() ? await stat(join(real, entry.name)).catch(() => entry) : entry;
-    if (facts.isDirectory()) yield* filesBelow(root, `${folder}${entry.name}/`, [...above, real]);
-    else if (facts.isFile() || facts.isSymbolicLink()) yield folder + entry.name;
+  for (const entry of await readdir(folder, { withFileTypes: true, encoding: "buffer" })) {
+    if (String(entry.name).startsWith(".")) continue;
+    const path = Buffer.concat([folder, Buffer.from("/"), entry.name]);
+    const facts = entry.isSymbolicLink() ? await stat(path).catch(() => entry) : entry;
+    if (facts.isDirectory()) yield* filesBelow(path, [...above, real]);
+    else if (facts.isFile() || facts.isSymbolicLink()) yield path;
   }
 }
 
@@ -30,8 +32,14 @@ async function sourceAt(path: string): Promise<DataSource> {
         : ReadableStream.from(createReadStream(path, { highWaterMark: 2 ** 18 })),
     };
   const files = [];
-  for await (const file of filesBelow(path))
-    files.push({ path: file, open: () => openSeekable(join(path, file)) });
+  for await (const file of filesBelow(Buffer.from(path))) {
+    const inner = file.subarray(Buffer.byteLength(path) + 1);
+    files.push({
+      path: String(inner),
+      rawPath: isUtf8(inner) ? undefined : inner,
+      open: () => openSeekable(file),
+    });
+  }
   return { files };
 }
 

@@ -3,7 +3,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Seekable } from "@dekuper/tune/data";
 
 /** Like `openAsBlob`, which would cut a file's size down to 32 bits. No file stays open between reads. */
-export async function openSeekable(path: string): Promise<Seekable> {
+export async function openSeekable(path: string | Buffer): Promise<Seekable> {
   await using first = await open(path);
   const { size, mtimeMs } = await first.stat();
   const read = async (start: number, end: number): Promise<ArrayBuffer> => {

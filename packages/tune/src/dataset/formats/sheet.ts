@@ -12,6 +12,7 @@ const MAX_ROWS = 1_048_576;
 const MAX_COLUMNS = 2_000;
 const BATCH_ROWS = 500;
 const MERGE = /<(?:\w+:)?mergeCell\s[^<>]*?ref=["']([A-Z]+)(\d+):([A-Z]+)(\d+)/g;
+const FAR_ROW = /<(?:\w+:)?row r=["'](\d{7,})/g;
 
 type Cell = string | CellFault;
 
@@ -41,7 +42,15 @@ const columnIndexOf = (reference: string): number =>
   [...reference.replace(/\d+$/, "")].reduce((index, letter) => 26 * index + letter.charCodeAt(0) - 64, 0) - 1;
 
 const tooLargeError = (limit: string, place: string): Error =>
-  dataError("format", `A sheet can have ${limit} at most, but one has a value in ${place}.`, "Delete it.");
+  dataError(
+    "format",
+    `A sheet can have ${limit} at most, but one reaches ${place}.`,
+    "Delete the cells beyond that limit, or export the data as CSV.",
+  );
+
+function requireRowInSheet(at: number): void {
+  if (!(at <= MAX_ROWS)) throw tooLargeError(counted(MAX_ROWS, "row"), `row ${at}`);
+}
 
 /** Returns a function that takes the rows in order, and repeats each merged cell down its first column. */
 function mergeFiller(merges: readonly Merge[]): (row: Row) => void {
@@ -78,7 +87,7 @@ export class Sheet {
     [this.#file, this.#book] = [file, book];
   }
 
-  /** A sheet lists them after its rows. Searching its text costs far less than parsing it twice. */
+  /** A sheet lists them after its rows. Searching its text costs far less than parsing it, so this also refuses a sheet that is too long. */
   async merges(): Promise<Merge[]> {
     const merges: Merge[] = [];
     if (this.#file === undefined) return merges;
@@ -93,6 +102,7 @@ export class Sheet {
           left: columnIndexOf(left),
           right: columnIndexOf(right),
         });
+      for (const [, at] of text.slice(0, end).matchAll(FAR_ROW)) requireRowInSheet(Number(at));
       rest = text.slice(end).slice(-200);
     }
     return merges;
@@ -108,7 +118,7 @@ export class Sheet {
       for (const row of parsed.splice(0)) {
         fill(row);
         if (!row.cells.some(Boolean)) continue;
-        if (!(row.at <= MAX_ROWS)) throw tooLargeError(counted(MAX_ROWS, "row"), `row ${row.at}`);
+        requireRowInSheet(row.at);
         for (next = Math.min(next, row.at); next <= row.at; next++) {
           if (batch.push(next < row.at ? { at: next, cells: [] } : cellsOf(row)) < BATCH_ROWS) continue;
           yield batch;
@@ -155,7 +165,7 @@ export class Sheet {
         else if (tag === "c") {
           const shown = rich.take() || this.#cellOf(cell, value, formula, column);
           if (shown === "") return;
-          if (column >= MAX_COLUMNS) throw tooLargeError(counted(MAX_COLUMNS, "column"), cell.r ?? "more");
+          if (column >= MAX_COLUMNS) throw tooLargeError(counted(MAX_COLUMNS, "column"), cell.r ?? "further");
           row.cells[column] = shown;
         } else rich.close(tag, text);
       },
