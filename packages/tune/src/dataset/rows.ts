@@ -181,7 +181,7 @@ function labelIn(columns: Columns, fields: Fields, combinesLabels: boolean): str
   const labels = Array.isArray(value) ? value : [value];
   if (labels.length > 1 && !combinesLabels)
     throw new Problem(`it has ${labels.length} labels`, { unsupported: "several-labels" });
-  const names = (labels.length > 0 ? labels : [""]).map((label) => textOf(label, "the label").trim());
+  const names = (labels.length > 0 ? labels : [""]).map((label) => textOf(label, "the label").trim().normalize());
   const label = names.sort().join(",");
   if (label.length > MAX_LABEL_LENGTH)
     throw new Problem(`the label has more than ${MAX_LABEL_LENGTH} characters`);
@@ -199,7 +199,7 @@ export const labelOf = (
   combinesLabels = false,
 ): string | RowProblem => catching(() => labelIn(columns, fields, combinesLabels));
 
-/** Space around a classifier's text and label is removed; nothing else changes. */
+/** Space around a classifier's text and label is removed, and a label's accents are composed; nothing else changes. */
 export const rowOf = (spec: InputSpec, fields: Fields, combinesLabels = false): TextRow | RowProblem =>
   catching(() => {
     if (spec.kind === "chat") return { messages: conversationOf(spec.columns, fields) };

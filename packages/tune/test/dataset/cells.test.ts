@@ -118,6 +118,11 @@ describe("a text file", () => {
     assert.equal((await check(source, { columns: { text: "{text} {note}" } })).labels.length, 0);
   });
 
+  it("has one label where an accent is stored in two ways", async () => {
+    const { labels } = await check(file("a.csv", "text,label\na,caf\u00e9\nb,cafe\u0301"));
+    assert.deepEqual(labels, [{ label: "café", rows: 2 }]);
+  });
+
   it("may have a last column without a name", async () => {
     const data = await check(
       file("a.csv", `text,label,\n${body((n) => `Post ${n},a,${n === 3 ? "check" : ""}`)}\na,b,c,d`),
