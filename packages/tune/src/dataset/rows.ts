@@ -181,7 +181,9 @@ function labelIn(columns: Columns, fields: Fields, combinesLabels: boolean): str
   const labels = Array.isArray(value) ? value : [value];
   if (labels.length > 1 && !combinesLabels)
     throw new Problem(`it has ${labels.length} labels`, { unsupported: "several-labels" });
-  const names = (labels.length > 0 ? labels : [""]).map((label) => textOf(label, "the label").trim().normalize());
+  const names = (labels.length > 0 ? labels : [""]).map((label) =>
+    textOf(label, "the label").trim().normalize(),
+  );
   const label = names.sort().join(",");
   if (label.length > MAX_LABEL_LENGTH)
     throw new Problem(`the label has more than ${MAX_LABEL_LENGTH} characters`);
