@@ -6,7 +6,7 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
-import { Interrupt, STANDBY_ENV_VAR } from "./base/interrupt.ts";
+import { Interrupt, STANDBY_ENV_VAR, SUPERVISOR_LOG_ENV_VAR } from "./base/interrupt.ts";
 import { invocationOf } from "./base/invocation.ts";
 import type { Runtime } from "./context/context.ts";
 import { runtimeOf } from "./context/handler.ts";
@@ -22,6 +22,9 @@ const SAME_SIGNAL_MS = 1_000;
 export async function main(argv: readonly string[], standby?: Runtime["standby"]): Promise<number> {
   if (standby !== undefined && argv[2] === "standby" && process.env[STANDBY_ENV_VAR] !== undefined)
     return (await import("./program/standby.ts")).standBy(standby, argv.slice(3), runAs);
+  const logFile = process.env[SUPERVISOR_LOG_ENV_VAR];
+  if (logFile !== undefined && argv[2] === "supervise")
+    return (await import("./runs/supervisor/process.ts")).superviseInBackground(logFile);
   const code = await runAs(argv, process, { standby });
   return typeof process.exitCode === "number" ? process.exitCode : code;
 }

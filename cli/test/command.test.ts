@@ -242,18 +242,14 @@ describe("dekuper", () => {
       assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded\./m);
     });
 
-    it("keeps most of a long output out of the background supervisor's log", async () => {
+    it("keeps the task's output out of the background supervisor's log", async () => {
       const file = await market.task("talkative", "seq 900000");
       const to = join(market.stateDir, "talkative");
       const { log } = await json<{ log: string }>("run", file, "--to", to, "--detach");
       await until("the outcome", async () =>
         /^outcome +The command succeeded/m.test(await readFile(log, "utf8")),
       );
-      const text = await readFile(log, "utf8");
-      assert.ok(
-        /^2\n3$.*^note: This file omits the rest/ms.test(text) && text.length < 3 * 2 ** 20,
-        `${text.length}`,
-      );
+      assert.doesNotMatch(await readFile(log, "utf8"), /^\d+$/m);
       assert.ok((await readFile(join(to, "log"), "utf8")).endsWith("\n900000\n"));
     });
 

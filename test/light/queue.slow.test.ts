@@ -16,6 +16,9 @@ import { User } from "../kit/user.ts";
 
 type Listed = Pick<RunOverview, "id" | "name" | "phase" | "queue" | "state">;
 
+/** In a CI job, a submission returns only once the run has a provider or a ticket. */
+const inCi = (user: User): User => user.with({ env: { CI: "true" } });
+
 it("members take turns at a workstation with eight GPUs", async (t) => {
   await using network = await TestMarket.open({ mode: "light", providers: 1 });
   const [ada, bob] = [await network.consumer(), network];
@@ -24,7 +27,7 @@ it("members take turns at a workstation with eight GPUs", async (t) => {
   const taskOf = (user: User, name: string, gpu: number, duration: string): string =>
     user.task(name, HOLD, { gpu, resources: { duration } });
   const submit = (user: User, name: string, gpu: number, duration: string) =>
-    user.json<Listed>("run", taskOf(user, name, gpu, duration), "--wait", "--detach");
+    inCi(user).json<Listed>("run", taskOf(user, name, gpu, duration), "--wait", "--detach");
   const listed = async (user: User, name: string) =>
     (await jsonHere<Listed[]>(user, "list")).find((run) => run.name === name);
   const queue = async () => (await readQueue(bob.session.links, node)) ?? assert.fail("no queue");
@@ -124,7 +127,7 @@ it("two workstations count each other's GPUs, and a run takes the first turn at 
   const [ada, bob] = await Promise.all([network.consumer(), network.consumer()]);
   const [large, small] = [network.provider(0).operator.address, network.provider(1).operator.address];
   const submit = (user: User, name: string, gpu: number, ...flags: string[]) =>
-    user.json<Listed>("run", user.task(name, HOLD, { gpu }), "--wait", "--detach", ...flags);
+    inCi(user).json<Listed>("run", user.task(name, HOLD, { gpu }), "--wait", "--detach", ...flags);
   const queueOf = async (node: typeof large) => (await readQueue(bob.session.links, node)) ?? assert.fail();
   const bobAccount = bob.session.key.account.address;
   await Promise.all([

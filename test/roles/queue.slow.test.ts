@@ -21,14 +21,17 @@ it("two groups that each need both workstations wait unbilled, hold the free one
     user.task("busy", HOLD, { gpu: "4x L40S", resources: { duration: "20m" } }),
     "--detach",
   );
-  for (const group of [older, younger]) await group.user.json("run", group.path, "--wait", "--detach");
+  // In a CI job, a submission returns only once the run has a provider or a ticket.
+  const env = { CI: "true" };
+  for (const group of [older, younger])
+    await group.user.with({ env }).json("run", group.path, "--wait", "--detach");
   await until(
     "both groups queue at both",
     async () => (await ticketsAt(0)).length + (await ticketsAt(1)).length === 4,
   );
 
   const long = user.task("long", HOLD, { gpu: "H100", resources: { duration: "2h" } });
-  assert.equal((await user.json("run", long, "--wait", "--detach")).phase, "waiting");
+  assert.equal((await user.with({ env }).json("run", long, "--wait", "--detach")).phase, "waiting");
   await user.json("stop", "long");
   assert.deepEqual([await older.orders(), await younger.orders()], [[], []]);
   assert.match(await older.user.run("show", "older"), /^waiting +unbilled\. Position 1/m);

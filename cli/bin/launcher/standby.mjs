@@ -1,8 +1,9 @@
-/** Hands `dekuper run` to the standby process of a kept machine: see docs/internals/supervisor.md. `src/standby/caller.ts` has the messages. */
-import { fstatSync, lstatSync, readlinkSync, statSync } from "node:fs";
+/** Hands `dekuper run` to the standby process of its folder: see docs/internals/supervisor.md. `src/standby/caller.ts` has the messages. */
+import { fstatSync, lstatSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { processTraits } from "./process-traits.mjs";
 
 /** A process reads these once, or they choose its account. All other variables travel with each command. */
 const FIXED =
@@ -26,15 +27,14 @@ export function standbyPlace(entry) {
   // An edit of one source file would go unnoticed, and a pipe of Windows is open to other users.
   if (entry.pathname.endsWith(".ts") || platform === "win32") return undefined;
   try {
-    // A background supervisor stands for the command that has started it.
+    // A standby stands for the command that has started it.
     if (env.DEKUPER_STANDBY) return JSON.parse(env.DEKUPER_STANDBY);
     const { dev, ino } = statSync(".", { bigint: true });
     const name = `${dev.toString(36)}-${ino.toString(36)}`;
     const address = join(env.XDG_RUNTIME_DIR || tmpdir(), `dekuper-${process.getuid()}`, name);
     const identity = JSON.stringify([
-      [entry.href, statSync(entry).ctimeMs, process.execPath, process.version],
-      [process.cwd(), process.umask(), process.getgroups()],
-      platform === "linux" && ["mnt", "net", "pid"].map((kind) => readlinkSync(`/proc/self/ns/${kind}`)),
+      [entry.href, statSync(entry).ctimeMs, process.cwd()],
+      processTraits(),
       Object.entries(env)
         .filter(([variable]) => FIXED.test(variable))
         .sort(),
@@ -50,7 +50,7 @@ export function standbyPlace(entry) {
  * @type {(place: Place, argv: string[]) => Promise<number | undefined>}
  */
 export async function runInStandby({ address, identity }, argv) {
-  if (!RUN.test(argv.slice(2).join("\0")) || OWN_FILE.test(argv.join() + identity) || !mayCall(address))
+  if (!RUN.test(argv.slice(2).join("\0")) || OWN_FILE.test(argv.join() + identity) || !mayCall(address, argv))
     return undefined;
   const socket = connect(address).setEncoding("utf8").setTimeout(ANSWER_MS);
   const send = (message) => socket.write(`${JSON.stringify(message)}\n`);
@@ -69,12 +69,20 @@ export async function runInStandby({ address, identity }, argv) {
   return relay?.end();
 }
 
-/** Only a folder of this user's own gets the environment. What is piped in may be meant for the task file. @type {(address: string) => boolean} */
-function mayCall(address) {
+/**
+ * Only a folder of this user's own gets the environment. What is piped in may be meant for the task file, unless it feeds a loop of
+ * submissions. Linux makes sure that a standby cannot open its own stdin by mistake.
+ * @type {(address: string, argv: string[]) => boolean}
+ */
+function mayCall(address, argv) {
+  const isInLoop =
+    process.platform === "linux" &&
+    argv.includes("--wait") &&
+    !argv.some((word) => /^(--commands=)?-$/.test(word));
   try {
     const [folder, input] = [lstatSync(dirname(address)), fstatSync(0)];
     const isPrivate = folder.isDirectory() && folder.uid === process.getuid() && (folder.mode & 0o077) === 0;
-    return isPrivate && !input.isFIFO() && !input.isFile();
+    return isPrivate && (isInLoop || (!input.isFIFO() && !input.isFile()));
   } catch {
     return false;
   }

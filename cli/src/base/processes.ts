@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { mkdirSync, openSync } from "node:fs";
+import { closeSync, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { identify, type ProcessIdentity } from "@dekuper/protocol/host";
@@ -20,17 +20,27 @@ export function startDetached(options: {
   args: readonly string[];
   logFile: string;
   env?: Readonly<Record<string, string>>;
+  /** The process's whole environment. Without it, the process gets this one's, and `env`. */
+  ownEnv?: Readonly<Record<string, string>>;
   cwd?: string;
+  /** What the process reads from its stdin. */
+  input?: string;
 }): DetachedProcess {
   mkdirSync(dirname(options.logFile), { recursive: true });
   const log = openSync(options.logFile, "a", 0o600);
   const child = spawn(options.file, options.args, {
     detached: true,
     windowsHide: true,
-    stdio: ["ignore", log, log],
-    env: { ...process.env, ...options.env },
+    stdio: [options.input === undefined ? "ignore" : "pipe", log, log],
+    env: options.ownEnv ?? { ...process.env, ...options.env },
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
+  closeSync(log);
+  // The caller notices that the process is missing or has ended.
+  child
+    .on("error", () => undefined)
+    .stdin?.on("error", () => undefined)
+    .end(options.input);
   const identity = child.pid === undefined ? undefined : identify(child.pid);
   if (identity === undefined) {
     throw new DekuperError("COMPONENT_FAILED", `${options.name} did not start (${options.file}).`, {

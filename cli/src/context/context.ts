@@ -9,7 +9,6 @@ import type { Market, ScanOptions } from "@dekuper/client/internal/market";
 import type { NodeDekuper } from "@dekuper/client/node";
 import { storeLabUpdates } from "@dekuper/client/node/internal/storage";
 import { currentNetwork, DekuperError, type Hex } from "@dekuper/protocol";
-import { SUPERVISOR_LOG_ENV_VAR } from "../base/interrupt.ts";
 import { invocationOf } from "../base/invocation.ts";
 import { callerOf } from "../output/caller-messages.ts";
 import { createProgress, type Progress } from "../output/progress.ts";
@@ -45,7 +44,9 @@ export interface StandbyState {
   /** The connected SDK client. Undefined while a command is using it, and after a command has failed. */
   dekuper?: NodeDekuper | undefined;
   /** The record id of the run whose machine is being kept for reuse. */
-  kept: Hex;
+  kept: Hex | undefined;
+  /** When a command last stored a run without launching it, in Unix milliseconds. */
+  submittedAt: number;
   /** Options for event log scans. The SDK client keeps a reference to this object, so each command updates it in place. */
   readonly scan: ScanOptions;
 }
@@ -213,7 +214,6 @@ export class CommandContext {
       stateFolder: found.stateDir,
       env: this.env,
       scan: Object.assign(held?.scan ?? {}, this.scan),
-      logFile: this.env[SUPERVISOR_LOG_ENV_VAR],
       onTakeover: ({ words, ids }) => {
         this.progress.clear();
         this.out.warn(words);

@@ -1,29 +1,24 @@
 /**
  * Keeps runs supervised after the foreground command exits, whether through `--detach`, Ctrl-C or a closed terminal. The
- * background supervisor is `dekuper attach` in a detached process, and reads everything it needs from the runs' records.
- * Requests to stop, extend or move a run are recorded there too, so it can finish those that a command leaves pending.
+ * background supervisor gets their ids and this shell's logins, and reads all else from their records. Requests to stop,
+ * extend or move a run are recorded there too, so it can finish those that a command leaves pending.
  */
 
-import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { formatPathList } from "@dekuper/client/internal/runs";
 import { poll } from "@dekuper/client/internal/time";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { bytesToHex, type Hex } from "viem";
-import {
-  CALLER_ATTACHED_ENV_VAR,
-  Interrupt,
-  isCancelledJob,
-  STANDBY_ENV_VAR,
-  SUPERVISOR_LOG_ENV_VAR,
-} from "../base/interrupt.ts";
-import { CLI_ENTRY_PATH } from "../base/launcher.ts";
-import { type DetachedProcess, isAlive, startDetached } from "../base/processes.ts";
+import type { Hex } from "viem";
+import { CALLER_ATTACHED_ENV_VAR, Interrupt, isCancelledJob } from "../base/interrupt.ts";
+import { isAlive } from "../base/processes.ts";
 import type { CommandContext } from "../context/context.ts";
-import { TASK_FLAGS_ENV_VAR } from "../task/task-flags.ts";
 import { displayPath } from "./find-run.ts";
+import { standbyLaunchOf } from "./standby-launch.ts";
+import { handOver, type Receipt } from "./supervisor/hand-over.ts";
 
 const POLL_INTERVAL_MS = 50;
+/** How long a supervisor may take to notice that a run is free, in milliseconds. */
+const TAKEOVER_MS = 5_000;
 /** How long a command retries an unanswered stop, extend or move before a background supervisor takes over, in milliseconds. */
 export const FOREGROUND_RETRY_TIMEOUT_MS = 15_000;
 
@@ -31,83 +26,60 @@ export const FOREGROUND_RETRY_TIMEOUT_MS = 15_000;
 export interface SupervisorProcess {
   readonly pid: number | undefined;
   readonly logFile: string | undefined;
+  /** True if that process was running already, and has just got these runs too. */
+  readonly isShared: boolean;
 }
 
-/** Starts `dekuper` in a detached process with this command's market and key. `log` is the base name of its log file. */
-async function startInBackground(
-  context: CommandContext,
-  args: readonly string[],
-  log: string,
-): Promise<DetachedProcess> {
-  const { folder, account } = await context.dekuper();
-  const { network, key } = context.options;
-  const logFile = join(folder, "supervisors", `${log}.log`);
-  // The child cannot prompt for a keystore password, so pass the key in its environment, which only this user can read.
-  const own = (key ?? context.env.DEKUPER_KEY) && {
-    DEKUPER_KEY: bytesToHex(account.signers[0].key.reveal()),
-  };
-  const command = [...args, ...(network ? ["--market", network] : [])];
-  return startDetached({
-    name: "The background supervisor",
-    file: process.execPath,
-    args: ["--disable-warning=ExperimentalWarning", CLI_ENTRY_PATH, ...command],
-    logFile,
-    env: {
-      ...(context.env as Record<string, string>),
-      ...own,
-      ...(context.standby && { [STANDBY_ENV_VAR]: JSON.stringify(context.standby) }),
-      [SUPERVISOR_LOG_ENV_VAR]: logFile,
-      [TASK_FLAGS_ENV_VAR]: "{}",
-    },
-  });
+async function startSupervisor(context: CommandContext, runs: readonly RunHandle[]): Promise<Receipt> {
+  const [first] = runs as [RunHandle];
+  const { local } = await context.dekuper();
+  await local.assignFolders(runs.map(({ id }) => id));
+  const standby = (await local.keepsMachine(first.id)) ? await standbyLaunchOf(context, first) : undefined;
+  return handOver(
+    context,
+    runs.map(({ id }) => id),
+    standby,
+  );
 }
 
-const startSupervisor = (context: CommandContext, runs: readonly RunHandle[]): Promise<DetachedProcess> =>
-  startInBackground(context, ["attach", ...runs.map(({ id }) => id), "--yes"], `${runs[0]?.id}`);
-
-/** Leaves a standby process running to speed up the next run on a kept machine. Errors are ignored, as it is optional. */
-export async function ensureStandbyProcess(
-  context: CommandContext,
-  { id, admission }: RunHandle,
-): Promise<void> {
-  // Skip tasks with `git+ssh:` dependencies: ssh may prompt for a passphrase, and a standby process has no terminal.
-  if (admission.task?.inputFacts?.commits.some((address) => address.startsWith("git+ssh:"))) return;
-  if (context.held !== undefined) context.held.kept = id;
-  else if (context.standby !== undefined)
-    await startInBackground(context, ["standby", id], "standby").catch(() => undefined);
-}
-
-/** Hands unsupervised runs to a background supervisor, and waits until it has taken them all. Throws if it exits first. */
+/** Hands unsupervised runs to the background supervisor, and waits until it has taken them all. Throws if it exits first. */
 export async function detach(
   context: CommandContext,
   runs: readonly RunHandle[],
-  started?: DetachedProcess,
+  started?: Receipt,
 ): Promise<SupervisorProcess> {
   const { local } = await context.dekuper();
   const supervisions = () => Promise.all(runs.map(({ id }) => local.supervisionOf(id)));
   await Promise.all(runs.map((run) => run.release()));
   const before = await supervisions();
   const orphans = runs.filter((_, at) => before[at]?.needsProcess);
-  const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
+  const receipt = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
+  // After a Ctrl-C, a supervisor takes the runs only once this process has let go, and may be another than the one it started.
+  let graceEndsAt: number | undefined;
   const look = async () => {
-    const isRunning = child !== undefined && isAlive(child.identity);
+    const isRunning = receipt !== undefined && isAlive(receipt.process);
     const now = await supervisions();
     if (now.every(({ isCovered }) => isCovered))
       return now.find(({ holder }) => holder?.pid !== undefined)?.holder ?? {};
     if (isRunning) return undefined;
-    await local.requireWritable(); // reports a full disk, which the child could not log
+    graceEndsAt ??= Date.now() + (started === undefined ? 0 : TAKEOVER_MS);
+    if (Date.now() < graceEndsAt) return undefined;
+    await local.requireWritable(); // reports a full disk, which the supervisor could not log
     throw new DekuperError(
       "COMPONENT_FAILED",
       "The background supervisor has ended, but the run continues.",
       {
-        details: { log: child?.logFile },
+        details: { log: receipt?.startLog ?? receipt?.logFile },
         hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
       },
     );
   };
-  const { pid = child?.identity.pid, logFile = child?.logFile } =
-    (await poll(look, { everyMs: POLL_INTERVAL_MS })) ?? {};
-  return { pid, logFile };
+  const holder = await poll(look, { everyMs: POLL_INTERVAL_MS });
+  return {
+    pid: holder?.pid ?? receipt?.process.pid,
+    logFile: receipt?.logFile ?? holder?.logFile,
+    isShared: receipt !== undefined && receipt.startLog === undefined,
+  };
 }
 
 /** Starts a background supervisor for runs whose controller was lost. Any command that notices the loss does this. */
@@ -176,19 +148,19 @@ export async function superviseInForeground<Result>(
   work: (onFollowing: () => void) => Promise<Result>,
 ): Promise<Result> {
   const { out, progress, signal, env } = context;
-  const isInterrupted = () => signal.reason instanceof Interrupt && env[SUPERVISOR_LOG_ENV_VAR] === undefined;
+  const isInterrupted = () => signal.reason instanceof Interrupt;
   const isAttached = !detaches || env[CALLER_ATTACHED_ENV_VAR] !== undefined;
   const isCancelled = () => isAttached && isCancelledJob(signal.reason, env);
-  let started: Promise<DetachedProcess | undefined> | undefined;
-  // Start the background supervisor on the first Ctrl-C, because a second one exits this process immediately.
-  const handOver = (): void => {
+  let started: Promise<Receipt | undefined> | undefined;
+  // Hand the runs over on the first Ctrl-C, because a second one exits this process immediately.
+  const onInterrupt = (): void => {
     const isManaged = runs.every(({ admission }) => admission.proposal?.controller);
     if (isInterrupted() && !stopsOnExit && !isCancelled() && !isManaged)
       started = startSupervisor(context, runs).catch(() => undefined);
   };
   context.holdRuns?.();
   try {
-    return await work(() => signal.addEventListener("abort", handOver, { once: true }));
+    return await work(() => signal.addEventListener("abort", onInterrupt, { once: true }));
   } catch (error) {
     const known = await Promise.all(runs.map((run) => run.local()));
     const open = runs.filter((_, at) => !known[at]?.isFinished);
@@ -222,7 +194,7 @@ export async function superviseInForeground<Result>(
     }
     throw error;
   } finally {
-    signal.removeEventListener("abort", handOver);
+    signal.removeEventListener("abort", onInterrupt);
   }
 }
 

@@ -6,7 +6,7 @@ import { styleText } from "node:util";
 import type { CallerProcess } from "../../src/standby/caller.ts";
 import { StandbyServer } from "../../src/standby/listener.ts";
 
-const [role, place = "", act = ""] = process.argv.slice(2);
+const [role, place = "", act = "", ...flags] = process.argv.slice(2);
 
 const ACTS: Readonly<Record<string, (caller: CallerProcess) => Promise<number>>> = {
   tell: async ({ stdout, stderr }) => {
@@ -61,7 +61,7 @@ if (role === "listen") {
       return this;
     };
   const { runInStandby } = await import(new URL("../../bin/launcher/standby.mjs", import.meta.url).href);
-  const code = await runInStandby(JSON.parse(place), ["node", "dekuper", role, act]);
+  const code = await runInStandby(JSON.parse(place), ["node", "dekuper", role, act, ...flags]);
   if (code === undefined) console.log("alone");
   process.exitCode = code;
 }

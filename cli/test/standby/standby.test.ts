@@ -140,6 +140,16 @@ describe("the command", () => {
     assert.deepEqual(await call("tell").ended, ALONE);
   });
 
+  it("takes the submissions of a loop that reads a pipe, but no list from that pipe", {
+    skip: process.platform !== "linux",
+  }, async (t) => {
+    const { place } = await aStandby(t);
+    const piped = (...flags: string[]) =>
+      start(t, ["sh", "-c", 'echo | "$@"', "sh", ...wordsOf("run", place, "tell"), ...flags]).ended;
+    assert.equal((await piped("--wait")).code, 3);
+    assert.deepEqual(await piped("--wait", "--commands", "-"), ALONE);
+  });
+
   it("fails, and does not run again, if the standby dies after it has got the command line", async (t) => {
     const { call, child } = await aStandby(t);
     const caller = call("wait");

@@ -13,12 +13,13 @@ import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatMoney, formatSeconds, formatTime } from "../../output/format.ts";
 import { type Field, printFields } from "../../output/table.ts";
-import { detach, ensureStandbyProcess } from "../../runs/background.ts";
-import { displayPath, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
+import { detach } from "../../runs/background.ts";
+import { displayPath, runNameOrId, shortRunId, unambiguousRunName } from "../../runs/find-run.ts";
 import { stayOnNoticeOf } from "../../runs/going-home.ts";
 import { failureStepsOf, membersJson, printMembers } from "../../runs/member-table.ts";
 import type { Reporter } from "../../runs/reporter.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
+import { standByForLoop, standByForRerun } from "../../runs/standby-launch.ts";
 import { describeRetention } from "./copies.ts";
 import { explainEnd } from "./explain-end.ts";
 import {
@@ -40,10 +41,14 @@ export async function detachAndReport(
   told?: object,
 ): Promise<CommandResult> {
   const session = await context.session();
-  const { pid, logFile } = await detach(context, [handle]);
+  const { pid, logFile, isShared } = await detach(context, [handle]);
+  const isStoredAtOnce = handle.admission.proposal?.isUnasked === true;
+  if (isShared && isStoredAtOnce) await standByForLoop(context, handle);
   const run = await handle.overview();
   const { id, name, taskId, phase, leases, local, queue } = run;
-  const typed = await unambiguousRunName(session, run);
+  // Its admission has just found no namesake, and a second listing would slow a long loop down.
+  const isOnly = isStoredAtOnce && !("new" in context.options);
+  const typed = isOnly ? runNameOrId(run) : await unambiguousRunName(session, run);
   const folder = session.dekuper.read(run).destination();
   const at = {
     node: leases[0]?.node ?? null,
@@ -107,7 +112,7 @@ export async function followToEnd(
         ].join("\n"),
       },
     );
-  if (warmUntil !== undefined) await ensureStandbyProcess(context, handle);
+  if (warmUntil !== undefined) await standByForRerun(context, handle);
   const exitCode = resultExitCode(delivery);
   const keptUntil = Math.min(
     Math.floor(Date.now() / 1000) + KEPT_FETCHED_SECONDS,

@@ -1,5 +1,7 @@
-import type { RunHandle } from "@dekuper/client";
+import type { RunHandle, RunOptions } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
+import { CALLER_ATTACHED_ENV_VAR, isInCi } from "../../base/interrupt.ts";
+import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { collectResults, superviseInForeground } from "../../runs/background.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
@@ -35,9 +37,24 @@ export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, Resum
 export const run: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.dryRun === true) return plan(context, args, flags);
   const answer = await submit(context, args, flags);
+  // The first commands of a loop have seen to this.
+  if (context.held?.submittedAt && flags.detach) return answer;
   await collectResults(context).catch(() => undefined); // `list` and `status` still name those results
   return expireLocalCopies(context, answer);
 };
+
+/**
+ * Returns the options that make `--wait --detach` return once the run is stored. A CI job's machine may vanish before the launch,
+ * and a program that follows the run expects the launch's errors. Somebody who is asked to confirm sees the providers' own offers.
+ */
+function deferralOf(
+  { env, isAttended }: CommandContext,
+  { wait, detach }: RunFlags,
+  isManaged: boolean | undefined,
+): Pick<RunOptions, "leavesLaunch" | "storesAtOnce"> {
+  if (!wait || !detach || isManaged || isInCi(env) || env[CALLER_ATTACHED_ENV_VAR] !== undefined) return {};
+  return { leavesLaunch: true, storesAtOnce: !isAttended };
+}
 
 const submit: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.detach && flags.stopOnExit)
@@ -56,11 +73,14 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.rerun) throw rerunWithoutSweepError();
   const { to, wait } = flags;
   const reporter = new Reporter(context);
+  const prompts = launchPrompts(context, session, flags, reporter);
+  const taskOptions = await taskOptionsOf(context, wanted);
   const options = {
-    ...launchPrompts(context, session, flags, reporter),
-    ...(await taskOptionsOf(context, wanted)),
+    ...prompts,
+    ...taskOptions,
     to,
     wait,
+    ...deferralOf(context, flags, taskOptions.managed),
     ...normalizeResumeFlags(flags),
   };
   const runs: RunHandle[] = [];

@@ -6,6 +6,7 @@ import { hasWorkLeft } from "./attention.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import type { LockHolder } from "./host.ts";
 import { type LocalRun, localRunOf } from "./local-run.ts";
+import { assignResultFolder } from "./observer.ts";
 import { type InternalOverview, offlineOverviewOf, type RunOverview } from "./overview.ts";
 import { preferProject } from "./projects.ts";
 import { isOpenRequest, type Origin, type RunRecord } from "./record.ts";
@@ -114,6 +115,22 @@ export class LocalRuns {
     const isCovered = holder !== undefined || !hasWorkLeft(record);
     const hasRequest = holder?.isController === true && record.wishes.some(isOpenRequest);
     return { holder, isCovered, needsProcess: !isCovered || hasRequest || awaitsCollection(record) };
+  }
+
+  /** Gives the runs that have no folder of their own one in the working directory, which a background supervisor does not share. */
+  async assignFolders(ids: readonly Hex[]): Promise<void> {
+    for (const id of ids) {
+      const record = await this.#account.load(id);
+      if (record.terms !== undefined && record.origin.startedIn !== undefined) continue;
+      // On a full disk, the supervisor says that it cannot store the result.
+      await Promise.resolve(assignResultFolder(this.#account, record)).catch(() => undefined);
+    }
+  }
+
+  /** Tells whether a run's machine is to be kept after its end. */
+  async keepsMachine(id: Hex): Promise<boolean> {
+    const { task, run } = await this.#account.load(id);
+    return (task ?? run)?.spec.keep !== undefined;
   }
 
   /** Returns the lease of the machine that is kept after a run, and the run's sequence number there. */

@@ -73,6 +73,8 @@ export interface Proposal extends FoundOffers {
   readonly problem?: DekuperError | undefined;
   /** True if no provider is free now. `offers` then has the published prices of busy ones. */
   readonly isWaiting: boolean;
+  /** @internal True if no provider has been asked. `isWaiting` is then true too, and `price` is that of the dearest which fits. */
+  readonly isUnasked?: boolean | undefined;
   /** Set if the task reuses a kept machine, whose lease it extends by `seconds`. */
   readonly warm?: { readonly run: RunOverview; readonly seconds: number } | undefined;
   /** The active runs with the same name. Set only by `plan` and `propose`. */
@@ -101,6 +103,8 @@ interface ProposalOptions {
   readonly stopped: readonly RunOverview[];
   readonly trials: number;
   readonly waits: boolean;
+  /** Goes by the providers' published prices alone, unless the task replaces a run. */
+  readonly storesAtOnce?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -133,7 +137,7 @@ export async function proposeOrder(
   };
 }
 
-export type PricedOffers = FoundOffers & Pick<Proposal, "price" | "candidates" | "isWaiting">;
+export type PricedOffers = FoundOffers & Pick<Proposal, "price" | "candidates" | "isWaiting" | "isUnasked">;
 
 type OfferSource = Pick<AccountSigner, "market" | "links" | "otherKeys"> & Partial<AccountSigner>;
 
@@ -144,7 +148,8 @@ export async function priceOffers(
   how: ProposalOptions,
 ): Promise<PricedOffers> {
   const { stopped, trials, waits, signal } = how;
-  const asked = await findOffers({ ...access, task, signal });
+  const isUnasked = how.storesAtOnce === true && stopped.length === 0;
+  const asked = await findOffers({ ...access, task, signal, asksNobody: isUnasked });
   const isWanted = asked.offers.length === 0 ? waits || stopped.length > 0 : trials > 1;
   const busy = isWanted ? await busyOffers(access, task, asked, how) : { freed: [], others: [] };
   const { providers = 1 } = task.spec;
@@ -162,13 +167,20 @@ export async function priceOffers(
   // Each trial may fill its providers, which forces the next trial onto more expensive ones.
   const candidates = (isLater ? later : [...found.offers, ...later]).slice(
     0,
-    Math.max(trials, isWaiting ? MAX_AWAITED_PROVIDERS : 1) * found.hires,
+    // The cheapest of those that were not asked may be gone for good.
+    isUnasked ? undefined : Math.max(trials, isWaiting ? MAX_AWAITED_PROVIDERS : 1) * found.hires,
   );
   const ratePerHour = totalRateOf(
     candidates.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour)).slice(0, found.hires),
   );
   if (found.offers.length === 0) return { ...found, isWaiting };
-  return { ...found, isWaiting, candidates, price: priceAt(task, ratePerHour) };
+  return {
+    ...found,
+    isWaiting,
+    ...(isUnasked && { isUnasked }),
+    candidates,
+    price: priceAt(task, ratePerHour),
+  };
 }
 
 /** Prices one more run on a kept machine. Throws as `rerunCostOf` does. */

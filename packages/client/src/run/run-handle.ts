@@ -10,6 +10,7 @@ import type { LogEvent } from "../lease/watch/logs.ts";
 import { checkedTrustOption } from "../model/provider-choice.ts";
 import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
@@ -130,6 +131,14 @@ export class RunHandle {
     return new RunHandle(account.of(run.consumer), (await ensureRecord(account, run)).id, options);
   }
 
+  /** @internal Returns the handle of a record that may belong to an allowance. Only then is the chain queried. */
+  static async open(account: Account, id: Hex, options: RunOptions): Promise<RunHandle> {
+    const { consumer } = await account.load(id);
+    const isOwn = account.signers.some((signer) => addressOf(signer) === consumer);
+    if (!isOwn && account.of(consumer) === account) await account.allowances?.list();
+    return new RunHandle(account.of(consumer), id, options);
+  }
+
   /** @internal */
   claim(): Promise<boolean> {
     return this.#supervisor.claim();
@@ -142,6 +151,8 @@ export class RunHandle {
   async start(): Promise<void> {
     const account = this.#account;
     if (this.admission.proposal?.controller) return this.#untilControlled();
+    const stored = this.#options.leavesLaunch ? await this.record() : undefined;
+    if (stored?.terms?.waits) return void (await assignResultFolder(account, stored));
     try {
       const record = await this.#supervisor.advance(this.#signal);
       if (record.end !== undefined && runOf(record) === undefined) throw this.#notOrdered(record);

@@ -1,9 +1,11 @@
+import { exec } from "node:child_process";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { fromIni } from "@aws-sdk/credential-provider-ini";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { parseKnownFiles } from "@smithy/core/config";
 import type { Env } from "./address.ts";
 
@@ -67,7 +69,14 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
   // Container and instance roles apply only to AWS, so do not look them up for a custom endpoint.
   if (!isConfigured && endpoint) return place;
   const init = { ...files, profile, clientConfig: { region } };
-  const credentials = isConfigured ? fromIni(init) : defaultProvider(init);
+  const command = Object.keys(settings).some((name) => /^(aws_access|role_|sso_)/.test(name))
+    ? undefined
+    : settings.credential_process;
+  const credentials = command
+    ? fromCommand(command, env)
+    : isConfigured
+      ? fromIni(init)
+      : defaultProvider(init);
   try {
     await credentials();
     return { ...place, credentials };
@@ -76,6 +85,20 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
     throw loginMissingError(profile, cause);
   }
 }
+
+/** Runs a profile's `credential_process`. Amazon's SDK would give it the variables of this process, which may serve several shells. */
+const fromCommand = (command: string, env: Env) => async () => {
+  const { stdout } = await promisify(exec)(command, { env: { PATH: process.env.PATH, ...env } });
+  const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } =
+    tryParseJson<Record<string, string>>(stdout) ?? {};
+  if (!AccessKeyId || !SecretAccessKey) throw new Error("its credential_process has printed no login");
+  return {
+    accessKeyId: AccessKeyId,
+    secretAccessKey: SecretAccessKey,
+    ...(SessionToken && { sessionToken: SessionToken }),
+    ...(Expiration && { expiration: new Date(Expiration) }),
+  };
+};
 
 export function loginMissingError(profile: string, cause?: unknown): DekuperError {
   const words =

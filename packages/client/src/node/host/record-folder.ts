@@ -12,6 +12,7 @@ import { RunFiles } from "../older-formats/run-files.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 import { taskIdsIn } from "../run-folder.ts";
 import { groupFolder } from "./group-folder.ts";
+import { readThroughCache } from "./record-cache.ts";
 import type { RecordIndex } from "./record-index.ts";
 
 const recordPath = (folder: string, id: Hex): string => join(folder, "records", `${id}.json`);
@@ -19,8 +20,10 @@ const recordPath = (folder: string, id: Hex): string => join(folder, "records", 
 /** Returns undefined if the record is missing. Throws as `readRecord` does. */
 export function readRunRecord(folder: string, id: Hex): RunRecord | undefined {
   const path = recordPath(folder, id);
-  const stored = readRecord(RUN_RECORD_FORMAT, path);
-  return stored && fromStored(stored, path);
+  return readThroughCache(path, () => {
+    const stored = readRecord(RUN_RECORD_FORMAT, path);
+    return stored && fromStored(stored, path);
+  });
 }
 
 function watchRecords(folder: string, onChange: (id: Hex) => void, signal: AbortSignal): void {
