@@ -33,7 +33,10 @@ const runOptions = [
   ...taskOptions,
   ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
   resultFolderOption,
-  ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
+  [
+    "-d, --detach",
+    "leave the run to the background supervisor once it has a provider, or with --wait at once",
+  ],
   quietOption,
   ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM; the default if CI is set"],
   ...resumeOptions,
@@ -174,7 +177,7 @@ export const runCommands: readonly CommandDefinition[] = [
     summary: "follow a run again, and download its result",
     options: [
       quietOption,
-      ["-d, --detach", "start a background supervisor instead, unless the run has one"],
+      ["-d, --detach", "hand it to the background supervisor instead, unless it has one"],
       ["--metric <name>", "for a sweep: metric that ranks the trials, as in `dekuper run`"],
     ],
     more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",

@@ -1,11 +1,8 @@
 import type { RunHandle } from "@dekuper/client";
 import { isGroup } from "@dekuper/client/internal/runs";
 import { goalOf } from "@dekuper/client/internal/tasks";
-import type { Hex } from "viem";
-import { SUPERVISOR_LOG_ENV_VAR } from "../../base/interrupt.ts";
 import type { Handler } from "../../context/handler.ts";
 import { superviseInForeground } from "../../runs/background.ts";
-import { withBoundedLog } from "../../runs/background-log.ts";
 import { findRunsOrGroups, flattenGroups, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
 import { providerPrompts } from "../../runs/questions.ts";
@@ -22,10 +19,8 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const reporter = new Reporter(context);
   let isOne = true;
   const options = { ...providerPrompts(context), signal: context.signal, by: "command" };
-  const logFile = context.env[SUPERVISOR_LOG_ENV_VAR];
-  const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
-  const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
-  const found = logFile === undefined ? await findRunsOrGroups(await context.session(), texts) : [];
+  const onEvent: Reporter["show"] = async (event) => (isOne ? reporter.show(event) : undefined);
+  const found = await findRunsOrGroups(await context.session(), texts);
   const [only] = found;
   if (found.length === 1 && only !== undefined && isGroup(only) && only.lead !== undefined) {
     const group = dekuper.attachRoles(only, { ...options, onEvent });
@@ -36,13 +31,9 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
       return followRoles(context, group, reporter);
     });
   }
-  // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
-  const runs: RunHandle[] =
-    logFile === undefined
-      ? await Promise.all(
-          flattenGroups(found, runsOfGroup).map((run) => dekuper.attach(run, { ...options, onEvent })),
-        )
-      : await Promise.all(texts.map((id) => dekuper.open(id as Hex, { ...options, onEvent })));
+  const runs = await Promise.all(
+    flattenGroups(found, runsOfGroup).map((run) => dekuper.attach(run, { ...options, onEvent })),
+  );
   const [run] = runs as [RunHandle];
   isOne = runs.length === 1;
   if (flags.detach)

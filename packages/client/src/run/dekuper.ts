@@ -1,7 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
-import { addressOf, type Signer } from "../transport/signer.ts";
+import type { Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
 import type { AccountView } from "./account-view.ts";
 import { admit, propose } from "./admission.ts";
@@ -200,11 +200,7 @@ export class Dekuper {
 
   /** @internal Like `handle`, but the record may belong to an allowance. Only then is the chain queried. */
   async open(id: Hex, options: RunOptions = {}): Promise<RunHandle> {
-    const account = this.fullAccount;
-    const { consumer } = await account.load(id);
-    const isOwn = account.signers.some((signer) => addressOf(signer) === consumer);
-    if (!isOwn && account.of(consumer) === account) await account.allowances?.list();
-    return this.#own(new RunHandle(account.of(consumer), id, options));
+    return this.#own(await RunHandle.open(this.fullAccount, id, options));
   }
 
   /** Stops supervising all runs and closes the connections. The runs continue, and `attach` picks them up again. */

@@ -47,7 +47,7 @@ export async function proposeRuns(
     : first;
   const waits = mayWait(submission, task, options) || options.waitIfBusy === true;
   const advised = await withEarlierFileWarnings(account, task, submission.origin);
-  await reportActivity(options, "asking providers");
+  await reportActivity(options, options.storesAtOnce ? "reading the prices" : "asking providers");
   const how = { stopped, trials, waits, storesAtOnce: options.storesAtOnce, signal: options.signal };
   const proposing = (own: PreparedTask) => proposeOrder(account, access, own, how);
   const [priced, unused] = await Promise.all([

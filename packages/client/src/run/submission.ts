@@ -65,8 +65,10 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
   readonly wait?: boolean | undefined;
   /** @internal Like `wait`, but only if they are busy at submission. A run that fails to launch on a free one then fails at once. */
   readonly waitIfBusy?: boolean | undefined;
-  /** @internal Like `wait`, but asks no provider, and leaves the launch to the next supervisor. */
+  /** @internal Like `wait`, but asks no provider, and does not claim the run. */
   readonly storesAtOnce?: boolean | undefined;
+  /** @internal Returns once a run that may wait is stored, even if a provider is free. */
+  readonly leavesLaunch?: boolean | undefined;
   /** Launches a controller, which supervises the run while this machine is off. Outside a lab, it needs a `budget`. See docs/guides/overnight.md. */
   readonly managed?: boolean | undefined;
   /**

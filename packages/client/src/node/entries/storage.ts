@@ -6,4 +6,5 @@ export { logFolder } from "../log-folder.ts";
 export { originHere, originOf } from "../origin.ts";
 export { paymentFolder } from "../payment-folder.ts";
 export { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
+export { openWithLogins, orphansWithoutLogins } from "../run-logins.ts";
 export { readSettingsFile } from "../settings-file.ts";
