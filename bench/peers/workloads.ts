@@ -8,7 +8,8 @@ import { numberIn, quantile, rounded } from "../report.ts";
 import { GPUS, type Member, type Scheduler } from "./scheduler.ts";
 
 const PATIENCE_MS = 30 * 60_000;
-const SETTLING_MS = 10_000;
+/** Long enough for a launch, and for the standby of the command to exit. */
+const SETTLING_MS = 20_000;
 const IDLE_WINDOW_MS = 30_000;
 
 const sleeping = (seconds: number): string => `sleep ${seconds}; echo done`;
