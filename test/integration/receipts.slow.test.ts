@@ -11,6 +11,7 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { followGuide } from "../end-to-end/guides.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
 import { User } from "../kit/user.ts";
 
 const network = await TestMarket.open({ mode: "light", providers: 2 });
@@ -83,7 +84,7 @@ cd /output; head -c 9000000 /dev/urandom > large; ln -s large latest; echo mine 
     assert.equal(new Set([...found.results, ...found.earlierLeases].map(({ node }) => node)).size, 2);
   });
 
-  it("calls a kept machine's results signed only, also one that has an earlier result as its input", async () => {
+  it("records each result of a kept machine once it is released, also one that has an earlier result as its input", async () => {
     const { user } = await network.consumer();
     user.write({ data: "1" }); // A machine is reused only if both runs have inputs, or neither.
     await user.run(
@@ -98,5 +99,7 @@ cd /output; head -c 9000000 /dev/urandom > large; ln -s large latest; echo mine 
     assert.ok(pathsOf(outer).includes("copy/receipt.json"));
     assert.deepEqual([outer.results[0]?.record, outer.unsigned, pathsOf(inner)], ["pending", [], ["one"]]);
     await user.run("stop", "kept");
+    await until("the release", async () => (await verify(user, "second")).results[0]?.record === "recorded");
+    assert.equal((await verify(user, "first")).results[0]?.record, "recorded");
   });
 });

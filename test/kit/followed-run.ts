@@ -94,8 +94,8 @@ export class FollowedRun implements AsyncDisposable {
   }
 
   async status(site = 0): Promise<RunStatus> {
-    const { node, taskId, index } = (await this.record()).leases[site] as Run["leases"][number];
-    return this.consumer.session.links.ask(node, "status", { taskId, index });
+    const { node, taskId, index, job } = (await this.record()).leases[site] as Run["leases"][number];
+    return this.consumer.session.links.ask(node, "status", { taskId, index, job });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -18,6 +18,7 @@ const (
 	queryTorchFault       = "torch"
 	queryClearCaches      = "clear"
 	queryKillAll          = "kill"
+	queryClean            = "clean"
 	queryPrivateLayout    = "layout"
 	queryUnsavedFiles     = "unsaved"
 	queryMappedFiles      = "mapped"
@@ -123,6 +124,8 @@ func (f *first) answer(c command) {
 		}
 	case queryWriteCounters:
 		answer = countAllWrites()
+	case queryClean:
+		answer = f.clean()
 	case queryKillAll:
 		killEverything()
 	case queryClearCaches:

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/intercept"
 	"dekuper.io/agent/internal/net/mesh"
@@ -46,6 +47,7 @@ type first struct {
 	// taskEnding belongs to the newest attempt's command.
 	taskEnding atomic.Pointer[ending]
 	shm        incidents.SharedMemory
+	baseline   *cleanup.Baseline
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
@@ -65,6 +67,7 @@ func Run(root paths.Root) (int, error) {
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
 	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
 	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
+	f.baseline = baselineOf(root)
 	go f.shm.Watch(root.SharedMemory())
 	f.direct = sync.OnceValues(func() (*intercept.Starter, error) { return intercept.New(intercept.WaitForLeases()...) })
 	f.redirect = sync.OnceValues(func() (*intercept.Starter, error) {

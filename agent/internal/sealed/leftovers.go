@@ -43,6 +43,15 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	_ = os.RemoveAll(filepath.Join(f.work, InheritedFolder)) // It exists only if the last run's setup script failed.
 }
 
+// ForgetLeftovers is called after NextRun if the earlier runs' files have been deleted.
+func (f *Folder) ForgetLeftovers() {
+	for _, folder := range append([]*Folder{f}, f.private...) {
+		folder.lock.Lock()
+		folder.leftovers = nil
+		folder.lock.Unlock()
+	}
+}
+
 // has reports whether an entry is a leftover of an earlier run that snapshots can include. Call it only for
 // entries that the current run has not changed.
 func (l *leftovers) has(name string, info fs.FileInfo) bool {

@@ -14,7 +14,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
+	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
 )
@@ -34,6 +36,8 @@ type openOrder struct {
 	Volumes []volumeOrder
 	// Round counts the runs in this pod. The next one gets its inputs, and empty folders for output and checkpoint.
 	Round int
+	// IsClean is true if this round must find nothing else of the one before.
+	IsClean bool
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
 	Attempt int
 	// Shares is true if other workers may fetch the chunks of these trees from this one.
@@ -46,6 +50,8 @@ type openOrder struct {
 type openResult struct {
 	Missing []string `json:"missing"`
 	Step    int      `json:"step,omitempty"`
+	// Spoiled names what keeps the pod from being cleaned.
+	Spoiled cleanup.Spoiled `json:"spoiled,omitempty"`
 }
 
 // keyedTree is a tree with a key of its own. All its paths begin with To. Without To, it stands for `Inputs`.
@@ -106,14 +112,16 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 			s.store.StartSharing()
 		}
 		lacking, err := s.fill(r.Context(), key, order)
-		if err != nil {
+		if spoiled := cleanup.Spoiled(""); errors.As(err, &spoiled) {
+			return json.NewEncoder(w).Encode(openResult{Missing: missing, Spoiled: spoiled})
+		} else if err != nil {
 			return err
 		}
 		missing = append(missing, lacking...)
 	case order.Inputs != s.opened.Inputs || !slices.Equal(order.Checkpoint, s.opened.Checkpoint):
 		return refuse(http.StatusConflict, "The command runs, so its files cannot be replaced.")
 	}
-	return json.NewEncoder(w).Encode(openResult{missing, s.stepOf(missing)})
+	return json.NewEncoder(w).Encode(openResult{Missing: missing, Step: s.stepOf(missing)})
 }
 
 // fill opens the trees of an order, or returns the names of missing parts. The inputs of a run are opened only once. Afterwards they belong
@@ -134,7 +142,7 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		if err != nil || len(missing) > 0 {
 			return missing, err
 		}
-		s.openedTrees = append(s.openedTrees, tree.Root)
+		s.openedTrees, s.treesOpenedAt = append(s.openedTrees, tree.Root), time.Now()
 		s.folders["output"].WorkIsFilled()
 	}
 	if key == nil {
@@ -142,6 +150,12 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	}
 	s.stage++
 	isNextRun := s.opened.Attempt > 0 && order.Round != s.opened.Round
+	if isNextRun && order.IsClean && s.cleanedFor != order.Round {
+		if err := s.clean(order); err != nil {
+			return nil, err
+		}
+		s.cleanedFor = order.Round
+	}
 	if order.Inputs != s.opened.Inputs || isNextRun {
 		inputsKey, err := sealed.NewKey(order.inputs.Seed, order.inputs.Salt)
 		if err != nil {
@@ -156,6 +170,9 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		if isNextRun {
 			s.opened.Output = nil
 			s.folders["output"].NextRun(&s.inputs)
+			if order.IsClean {
+				s.folders["output"].ForgetLeftovers()
+			}
 		} else {
 			s.folders["output"].WorkIsFilled()
 		}
@@ -179,6 +196,16 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	}
 	s.opened, s.openedCheckpoint, s.openedOutput = order, "", nil
 	return nil, nil
+}
+
+// clean removes the previous job's processes and files. Opening the next one's then empties the output and the checkpoint.
+func (s *server) clean(order openOrder) error {
+	if err := s.main.Clean(); err != nil {
+		return err
+	}
+	s.Traffic.Sent.Store(0)
+	s.Traffic.Received.Store(0)
+	return cleanup.RestoreInputs(s.root.Input(), s.inputs.Paths(), placesOf(order.Trees), s.treesOpenedAt)
 }
 
 func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {

@@ -61,9 +61,11 @@ type server struct {
 	opened           openOrder // The last completed order. `Turn` guards it and the next fields.
 	stage            int       // Counts the trees and folders that the last call of fill has reached.
 	openedTrees      []string  // Roots.
-	openedCheckpoint string    // Of the order that is being opened.
-	rolledBack       string    // The same for its output.
-	openedOutput     []string  // The steps of openOutputs that are done.
+	treesOpenedAt    time.Time
+	cleanedFor       int      // The round.
+	openedCheckpoint string   // Of the order that is being opened.
+	rolledBack       string   // The same for its output.
+	openedOutput     []string // The steps of openOutputs that are done.
 }
 
 // Serve returns when the kubelet ends the pod. peers is the TCP address for the agents of the same run.

@@ -1,6 +1,8 @@
-import { CHAIN_RECORD_MESSAGES, chainRecordOf } from "@dekuper/client/internal/receipts";
+import { CHAIN_RECORD_MESSAGES, readChainRecord } from "@dekuper/client/internal/receipts";
+import { useQuery } from "@tanstack/react-query";
 import Link from "next/link";
 import { Badge } from "../../ui/badge.tsx";
+import { useMarket } from "../market/market-provider.tsx";
 import { useProviderNames } from "../market/use-provider-names.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 
@@ -11,11 +13,19 @@ export function SignatureCheck({ run, view }: RunSectionProps) {
     const lease = run.leases.find(
       ({ taskId, index }) => taskId === statement?.taskId && index === statement.index,
     );
-    return statement && lease ? { ...lease, record: chainRecordOf(lease, statement) } : [];
+    return statement && lease ? { ...lease, statement } : [];
+  });
+  const market = useMarket();
+  const { data: records } = useQuery({
+    queryKey: [
+      "chain record",
+      signed.map(({ statement, state, result }) => [statement.delivery, state, result]),
+    ],
+    queryFn: () => Promise.all(signed.map(({ statement }) => readChainRecord(market, statement))),
   });
   const names = useProviderNames({ leases: signed });
-  if (!view.isSignatureChecked || signed.length === 0) return null;
-  const record = signed.find((lease) => lease.record !== "recorded")?.record ?? "recorded";
+  if (!view.isSignatureChecked || signed.length === 0 || records === undefined) return null;
+  const record = records.find((one) => one !== "recorded") ?? "recorded";
   const hasReceipt =
     view.files.length > 0 && (view.result === undefined || view.result.receipt !== undefined);
   return (

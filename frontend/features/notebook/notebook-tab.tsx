@@ -46,8 +46,8 @@ function Notebook({
   const frame = useRef<HTMLIFrameElement>(null);
   const [state, setState] = useState<"waiting" | "open" | Error>("waiting");
   const open = useEffectEvent(async (signal: AbortSignal): Promise<void> => {
-    const { node, taskId, index, rank } = locateWorker(run, 0, view.status?.workers.length ?? 1);
-    const dial = () => access.links.dial(node, { taskId, index, rank, port }, signal);
+    const { node, rank, ...job } = locateWorker(run, 0, view.status?.workers.length ?? 1);
+    const dial = () => access.links.dial(node, { ...job, rank, port }, signal);
     const listens = () =>
       dial().then(
         (session) => {
@@ -58,7 +58,7 @@ function Notebook({
       );
     await poll(listens, { everyMs: PORT_POLL_INTERVAL_MS, signal });
     // Get the token from the node's spec, since the local run record has no secrets.
-    const spec = await fetchSpec({ ...access, lease: { node, taskId, index }, order: run.order, signal });
+    const spec = await fetchSpec({ ...access, lease: { node, ...job }, order: run.order, signal });
     const token = spec?.env.JUPYTER_TOKEN ?? notebookTokenOf(access.key, run.name);
     signal.throwIfAborted();
     const http = new PortHttpClient(dial, [

@@ -28,7 +28,8 @@ export const summaries = {
 };
 
 /** Returns the cache key for the part of a run that took place at a former provider. */
-export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order ${taskId}`;
+export const orderKey = ({ taskId, job }: Pick<RunRef["leases"][number], "taskId" | "job">): string =>
+  `order ${taskId}${job ? ` ${job}` : ""}`;
 
 /** Requests the status from every provider of a run. */
 export function fetchSiteStatuses(
@@ -37,7 +38,7 @@ export function fetchSiteStatuses(
 ): Promise<RunStatus[]> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   return Promise.all(
-    leases.map(({ node, taskId, index }) => links.ask(node, "status", { taskId, index }, signal)),
+    leases.map(({ node, taskId, index, job }) => links.ask(node, "status", { taskId, index, job }, signal)),
   );
 }
 

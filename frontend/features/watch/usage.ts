@@ -21,9 +21,9 @@ export async function readUsage(
   id: Hex,
   lease: NodeLeaseRef,
 ): Promise<Usage | undefined> {
-  const { node, taskId, index } = lease;
+  const { node, taskId, index, job } = lease;
   const [kept, signal] = [await cachedUsage(id, lease), AbortSignal.timeout(REQUEST_TIMEOUT_MS)];
-  const usage = await links.ask(node, "usage", { taskId, index }, signal).catch(() => undefined); // the run's status already reports an unreachable node
+  const usage = await links.ask(node, "usage", { taskId, index, job }, signal).catch(() => undefined); // the run's status already reports an unreachable node
   const timeOf = (one: Usage | undefined): number => one?.samples.at(-1)?.[0] ?? 0;
   if (usage === undefined || timeOf(usage) <= timeOf(kept)) return kept;
   await store.put(keyOf(id, lease), usage);

@@ -73,7 +73,7 @@ interface ShellProps extends NodeLeaseRef {
 
 type ShellState = "connecting" | "persistent" | "ended" | "disconnected";
 
-function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }: ShellProps) {
+function Shell({ links, node, taskId, index, job, rank, name, awaitsSetup, onReopen }: ShellProps) {
   const box = useRef<HTMLDivElement>(null);
   const [state, setState] = useState<ShellState>("connecting");
   useEffect(() => {
@@ -99,6 +99,7 @@ function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }
       const request = {
         taskId,
         index,
+        job,
         rank,
         attach: name,
         command: awaitsSetup ? SHELL_AFTER_SETUP_COMMAND : [],
@@ -141,7 +142,7 @@ function Shell({ links, node, taskId, index, rank, name, awaitsSetup, onReopen }
       resized.disconnect();
       terminal.dispose();
     };
-  }, [links, node, taskId, index, rank, name, awaitsSetup]);
+  }, [links, node, taskId, index, job, rank, name, awaitsSetup]);
   return (
     <>
       <section className={styles.terminal} aria-label="Shell">

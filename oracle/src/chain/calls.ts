@@ -1,12 +1,17 @@
 import { type Deployment, nodeRegistryAbi, taskRegistryAbi } from "@dekuper/protocol";
-import { type Address, encodeFunctionData, type Hex } from "viem";
+import { type Address, concat, encodeFunctionData, type Hex } from "viem";
 
 /** The contract calls that the daemon sends. `checkpoint` and `result` are digests, or zero. */
 export type ContractCall =
   | { readonly name: "register"; readonly args: readonly [publicKey: Hex, owner: Address, offer: Hex] }
   | { readonly name: "announce"; readonly args: readonly [offer: Hex] }
   | { readonly name: "claim"; readonly args: readonly [taskId: Hex, index: bigint, checkpoint: Hex] }
-  | { readonly name: "complete"; readonly args: readonly [taskId: Hex, index: bigint, result: Hex] };
+  | {
+      readonly name: "complete";
+      readonly args: readonly [taskId: Hex, index: bigint, result: Hex];
+      /** See `encodeResultList`. */
+      readonly dataSuffix?: Hex;
+    };
 
 /** The fields that identify duplicate calls: the function's name and, for `claim` and `complete`, the lease's id. */
 export type CallIdentity =
@@ -26,7 +31,14 @@ export function contractOf({ name }: Pick<ContractCall, "name">, { taskRegistry,
     : { address: taskRegistry, abi: taskRegistryAbi };
 }
 
-export function encodeCall({ name, args }: ContractCall): Hex {
+export const dataSuffixOf = (call: ContractCall): Hex =>
+  (call.name === "complete" && call.dataSuffix) || "0x";
+
+export function encodeCall(call: ContractCall): Hex {
+  const { name, args } = call;
   const abi = name === "register" || name === "announce" ? nodeRegistryAbi : taskRegistryAbi;
-  return encodeFunctionData({ abi, functionName: name, args } as Parameters<typeof encodeFunctionData>[0]);
+  const data = encodeFunctionData({ abi, functionName: name, args } as Parameters<
+    typeof encodeFunctionData
+  >[0]);
+  return concat([data, dataSuffixOf(call)]);
 }

@@ -11,7 +11,14 @@ import type {
   UnsignedTransaction,
 } from "../storage/journal/transactions.ts";
 import { broadcast } from "./broadcast.ts";
-import { type CallIdentity, type ContractCall, contractOf, deduplicationKeyOf, encodeCall } from "./calls.ts";
+import {
+  type CallIdentity,
+  type ContractCall,
+  contractOf,
+  dataSuffixOf,
+  deduplicationKeyOf,
+  encodeCall,
+} from "./calls.ts";
 import { bumpedFees, type Fees, feesFor, suggestedTip } from "./fees.ts";
 import type { ChainReader } from "./reader.ts";
 import { revertedError, revertOf } from "./revert.ts";
@@ -196,6 +203,7 @@ export class TransactionQueue {
           ...contractOf(call, this.options.deployment),
           functionName: call.name,
           args: call.args,
+          dataSuffix: dataSuffixOf(call),
           account: account.address, // Given only an address, viem makes no requests besides the estimate.
         } as Parameters<typeof client.estimateContractGas>[0]),
       );

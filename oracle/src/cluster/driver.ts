@@ -168,6 +168,11 @@ export interface StartAttemptRequest {
   readonly volumes?: readonly WorkerVolume[] | undefined;
   /** Set when a later run reuses the pods: its number, its first attempt, and the number of the run whose setup still applies. */
   readonly round?: Readonly<Record<"number" | "firstAttempt" | "setup", number>> | undefined;
+  /**
+   * True if the run must see nothing of the one before it in these pods. If they cannot be cleaned, the driver throws an error
+   * with the detail `isSpoiled`.
+   */
+  readonly isClean?: boolean | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
   readonly runSeconds: number;
   /** The minimum number of ready workers needed to start. Default: all. */

@@ -9,6 +9,7 @@ import type { Downloads } from "../storage/downloads/downloads.ts";
 import type { LeaseJournal } from "../storage/journal/leases.ts";
 import type { LeaseVolumes } from "./lease-volumes.ts";
 import type { LogCapture } from "./log-capture.ts";
+import type { MachineHolds } from "./machine-holds.ts";
 import type { CopyProgress } from "./progress/copy-progress.ts";
 import type { SnapshotScheduler } from "./snapshots.ts";
 import type { TaskDataStore } from "./task-data.ts";
@@ -22,6 +23,7 @@ export interface LeaseActionDeps {
   readonly driver: ClusterDriver;
   readonly journal: LeaseJournal;
   readonly blobs: BlobStore;
+  readonly holds: Pick<MachineHolds, "isWanted" | "announceResult" | "forget">;
   readonly logs: LogCapture;
   readonly taskData: TaskDataStore;
   readonly downloads: Pick<Downloads, "of" | "placed">;

@@ -6,8 +6,10 @@
 import {
   DekuperError,
   type Digest,
+  encodeResultList,
   fewestOf,
   isDekuperError,
+  leaseResultDigest,
   needsToken,
   refusalWords,
   resultDigest,
@@ -20,6 +22,7 @@ import { pinDownloadsForLease } from "../storage/downloads/keep-fetched.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../storage/journal/leases.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { podRanksOf } from "./places.ts";
+import { type PodsWait, planPodsWait } from "./plan/keep.ts";
 import { isEvictionNear } from "./plan/last-copy.ts";
 import { isRestart, POD_REFUSAL_TIMEOUT_SECONDS } from "./plan/lease.ts";
 import type { LeaseAction } from "./plan/plan.ts";
@@ -89,16 +92,20 @@ export class LeaseActions {
       case "seal":
         await this.interruptSupersededCopies(context, signal);
         if (context.seen !== undefined)
-          await storeAndSignResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
-        return;
+          await storeAndSignResult(record, context.seen, this.deps, limit, () => this.podsWait(context));
+        return this.deps.holds.announceResult(record);
       case "unkeep":
         return journal.recordRelease(record);
       case "leave":
         await this.copyLast(context, signal);
         return journal.recordLeft(record, action.left);
       case "complete": {
-        const digest = result === undefined ? zeroHash : resultDigest(result.statement);
-        await queue.send({ name: "complete", args: [taskId, BigInt(index), digest] });
+        const results = journal.resultsOf(record).map(resultDigest);
+        const [first, ...later] = results;
+        const digest = first === undefined ? zeroHash : leaseResultDigest([first, ...later]);
+        const list = later.length > 0 && { dataSuffix: encodeResultList(results) };
+        await queue.send({ name: "complete", args: [taskId, BigInt(index), digest], ...list });
+        this.deps.holds.forget(record);
         return journal.mark(record, "completed");
       }
       case "release":
@@ -166,6 +173,7 @@ export class LeaseActions {
         const run = {
           attempt,
           round,
+          isClean: record.job !== undefined,
           spec: { ...spec, command: (hasSaved && spec.restartCommand) || spec.command },
           seed: key.seed,
           inputs: inputs === undefined ? key.inputs : undefined,
@@ -184,7 +192,8 @@ export class LeaseActions {
           fewest: isRestart(record) ? fewestOf(envelope) : envelope.workers,
           site: record.site,
         };
-        if (round?.extendedBefore) await this.extend({ record, terms, seen }, limit.signal, 0);
+        if (round?.extendedBefore && !round.hasSameEnd)
+          await this.extend({ record, terms, seen }, limit.signal, 0);
         const parts = blobs.forPods({
           onMoved: (moved) => {
             limit.touch();
@@ -193,6 +202,8 @@ export class LeaseActions {
         });
         await driver.run(record, run, parts, limit.signal);
       } catch (error) {
+        // The planner then creates new pods.
+        if (isDekuperError(error) && error.details.isSpoiled) return driver.tearDown(record, limit.signal);
         if (!isBadTaskDataError(error)) throw error;
         const left = { reason: "data-unusable", has: sanitizeText(error.message) };
         return journal.recordLeft(record, left);
@@ -219,11 +230,14 @@ export class LeaseActions {
     await this.deps.driver.extend?.(record, order, signal);
   }
 
-  /** Returns the time until which the pods stay warm for another run, if the task asks for that and no pod is missing. */
-  private keepsUntil({ record, terms, seen }: LeaseContext): number | undefined {
-    const { keep } = record.envelope;
-    if (keep === undefined || terms === undefined || seen?.stage !== "ended") return undefined;
-    return this.now() + Math.min(keep, this.secondsLeft(record, terms));
+  /** Returns how long the pods wait for another run, unless one is missing. */
+  private podsWait({ record, terms, seen }: LeaseContext): PodsWait | undefined {
+    if (terms === undefined || seen?.stage !== "ended") return undefined;
+    const facts = {
+      isWanted: this.deps.holds.isWanted(record),
+      secondsLeft: this.secondsLeft(record, terms),
+    };
+    return planPodsWait(record, facts, this.now());
   }
 
   /** Returns how much longer the commands can run while leaving time to deliver the result before the lease ends. */

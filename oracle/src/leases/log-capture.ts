@@ -1,4 +1,4 @@
-import { isAbsent, isDekuperError, type LeaseRef } from "@dekuper/protocol";
+import { isAbsent, isDekuperError, type JobRef, jobRefOf } from "@dekuper/protocol";
 import { leaseName } from "../base/lease-name.ts";
 import type { ClusterDriver, WorkerObservation } from "../cluster/driver.ts";
 import type { LogId, LogStore } from "../storage/logs/log-store.ts";
@@ -34,7 +34,7 @@ export class LogCapture {
 
   /** Starts following the logs of present workers. After a broken stream, the next call resumes it. */
   follow(
-    lease: LeaseRef,
+    lease: JobRef,
     workers: readonly Pick<WorkerObservation, "rank" | "podUid" | "state">[],
     signal: AbortSignal,
   ): void {
@@ -42,14 +42,14 @@ export class LogCapture {
   }
 
   /** Tells whether the logs of all running commands are arriving. */
-  isFollowing(lease: LeaseRef, workers: readonly Pick<WorkerObservation, "rank" | "state">[]): boolean {
+  isFollowing(lease: JobRef, workers: readonly Pick<WorkerObservation, "rank" | "state">[]): boolean {
     return workers.every(
       (worker) => worker.state !== "running" || this.open.has(logKeyOf(logIdOf(lease, worker))),
     );
   }
 
   /** Returns the complete log of a worker whose command has ended. Fetches the missing rest from the cluster if possible. */
-  async finish(lease: LeaseRef, worker: Worker, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+  async finish(lease: JobRef, worker: Worker, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
     const { logs, silentMs = LOG_STALL_TIMEOUT_MS } = this.deps;
     const log = logIdOf(lease, worker);
     const current = this.following.get(logKeyOf(log));
@@ -69,7 +69,7 @@ export class LogCapture {
   }
 
   /** When any of a lease's workers last wrote to its log, Unix seconds. */
-  async lastWrite(lease: LeaseRef, workers: number): Promise<number | undefined> {
+  async lastWrite(lease: JobRef, workers: number): Promise<number | undefined> {
     const known = this.writtenAt.get(leaseName(lease));
     if (known !== undefined) return known;
     let newest = 0; // not cached, as after a daemon restart, so check the disk
@@ -81,17 +81,17 @@ export class LogCapture {
   }
 
   /** Like `lastWrite`, but reads only the in-memory cache. After a daemon restart, call `lastWrite` first. */
-  knownWrite(lease: LeaseRef): number | undefined {
+  knownWrite(lease: JobRef): number | undefined {
     return this.writtenAt.get(leaseName(lease));
   }
 
   /** Deletes the logs of commands that have ended. */
-  clear(lease: LeaseRef, workers: number): void {
+  clear(lease: JobRef, workers: number): void {
     for (let rank = 0; rank < workers; rank++) this.deps.logs.remove(logIdOf(lease, { rank }));
     this.forget(lease);
   }
 
-  forget(lease: LeaseRef): void {
+  forget(lease: JobRef): void {
     this.writtenAt.delete(leaseName(lease));
   }
 
@@ -101,7 +101,7 @@ export class LogCapture {
     await Promise.all(all.map(({ done }) => done));
   }
 
-  private followOne(lease: LeaseRef, worker: Worker, signal: AbortSignal): void {
+  private followOne(lease: JobRef, worker: Worker, signal: AbortSignal): void {
     const log = logIdOf(lease, worker);
     const name = logKeyOf(log);
     if (worker.podUid === undefined || this.following.has(name)) return;
@@ -120,7 +120,7 @@ export class LogCapture {
 
   /** Copies the missing part of a log. Each read ends at a gap in the pod's log, so it repeats until a read is empty. */
   private async copy(
-    lease: LeaseRef,
+    lease: JobRef,
     worker: Worker,
     follow: boolean,
     limit: { readonly signal: AbortSignal; touch?(): void },
@@ -154,10 +154,10 @@ export class LogCapture {
     }
   }
 
-  private noteWrite(lease: LeaseRef, at: number): void {
+  private noteWrite(lease: JobRef, at: number): void {
     this.writtenAt.set(leaseName(lease), at);
   }
 }
 
-const logIdOf = ({ taskId, index }: LeaseRef, { rank }: Worker): LogId => ({ taskId, index, rank });
-const logKeyOf = (log: LogId) => `${leaseName(log)}:${log.rank}`;
+const logIdOf = (job: JobRef, { rank }: Worker): LogId => ({ ...jobRefOf(job), rank });
+const logKeyOf = (log: LogId) => `${leaseName(log)}:${log.job}:${log.rank}`;

@@ -1,7 +1,9 @@
 import {
   type AnswerOf,
+  type Envelope,
   envelopeOf,
   formatSeconds,
+  isDekuperError,
   type Refusal,
   type RequestOf,
   requireKnownNeeds,
@@ -9,25 +11,31 @@ import {
 } from "@dekuper/protocol";
 import type { ChainReader } from "../chain/reader.ts";
 import type { Health } from "../offers/availability/health.ts";
+import type { QueueService } from "../offers/queue/queue-service.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
+import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
 import type { LogCapture } from "./log-capture.ts";
+import type { MachineHolds } from "./machine-holds.ts";
 import { leaseEndMarginSeconds } from "./plan/run.ts";
 import type { RunService, RunServiceDeps } from "./runs.ts";
 import type { TaskDataStore } from "./task-data.ts";
 
 export interface RerunServiceDeps extends Pick<RunServiceDeps, "termsOf" | "hurry"> {
   readonly runs: Pick<RunService, "find" | "status">;
-  readonly journal: Pick<LeaseJournal, "find" | "recordRound" | "recordNote">;
-  readonly taskData: Pick<TaskDataStore, "spec" | "keep">;
-  readonly logs: Pick<LogCapture, "clear">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordRound">;
+  readonly taskData: Pick<TaskDataStore, "spec" | "keep" | "putSpec">;
+  readonly logs: Pick<LogCapture, "clear" | "forget">;
+  readonly holds: Pick<MachineHolds, "note">;
+  readonly runQueue: Pick<QueueService, "mayContinue">;
+  readonly allocator: Pick<DiskAllocator, "requireSpare">;
   readonly reader: Pick<ChainReader, "now">;
   readonly health: Pick<Health, "drain">;
   /** Plans the lease's next step at once. */
   readonly wake: () => void;
 }
 
-/** Starts follow-up runs in a lease's warm pods. */
+/** Starts another run in a lease's pods: a job on a held machine, or a rerun on a kept one. */
 export class RerunService implements Pick<RequestHandlers, "rerun"> {
   private readonly deps: RerunServiceDeps;
 
@@ -40,13 +48,26 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
    * lease unchanged.
    */
   async rerun({ taskId, index, ...request }: RequestOf<"rerun">, caller: Caller): Promise<AnswerOf<"rerun">> {
-    const { runs } = this.deps;
-    const record = runs.find({ taskId, index }, caller);
+    const { runs, journal } = this.deps;
+    const job = { taskId, index, job: request.job };
+    const first = runs.find({ taskId, index }, caller);
+    const record = journal.find(job) ?? first;
     const isRepeated = record.round?.specDigest === request.specDigest;
     const refused = isRepeated ? undefined : await this.begin(record, request);
-    if (refused !== undefined) return { refused };
-    this.deps.journal.recordNote(record, request.note);
-    return runs.status({ taskId, index }, caller);
+    return refused === undefined ? runs.status(job, caller) : { refused };
+  }
+
+  /** Returns why a held machine must not take another job, although it could run it. */
+  private async objectionToJob(record: LeaseRecord, envelope: Envelope): Promise<Refusal | undefined> {
+    const { runQueue, allocator } = this.deps;
+    if (!(await runQueue.mayContinue(record, envelope))) return { reason: "reserved" };
+    try {
+      await allocator.requireSpare(0); // the results of its earlier jobs are beyond the lease's reservation
+    } catch (error) {
+      if (!isDekuperError(error, "DISK_FULL")) throw error;
+      return { reason: "disk-reserved" };
+    }
+    return undefined;
   }
 
   private async begin(
@@ -56,6 +77,7 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     const { journal, taskData, logs, reader, health, termsOf, hurry, wake } = this.deps;
     const {
       round: number,
+      job,
       specDigest,
       key: seed,
       salt,
@@ -67,10 +89,13 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     const isKept = (now: LeaseRecord | undefined) =>
       now?.keepsUntil !== undefined &&
       reader.now() < now.keepsUntil &&
+      job === (now.heldAt === undefined ? undefined : number) &&
       number === (now.round?.number ?? 1) + 1;
     if (record.key === undefined || !isKept(record)) return { reason: "not-kept" };
     if (health.drain !== undefined) return { reason: "draining" };
     const key = { seed, salt, spec: sealed, inputs, masked, volumes };
+    if (request.sealedSpec !== undefined)
+      await taskData.putSpec({ ...record, job }, sealed, Buffer.from(request.sealedSpec, "base64"));
     const [kept, spec] = await Promise.all([
       taskData.spec(record, record.key),
       taskData.spec({ ...record, round: { specDigest } }, key),
@@ -79,7 +104,10 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
     const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
     if (difference !== undefined) return { reason: "other-pods", has: difference };
-    await taskData.keep(record, key);
+    const envelope = envelopeOf(spec);
+    const objection = job === undefined ? undefined : await this.objectionToJob(record, envelope);
+    if (objection !== undefined) return objection;
+    await taskData.keep({ ...record, job }, key);
     const terms = termsOf(record);
     const left = (terms?.endsAt ?? 0) - reader.now() - leaseEndMarginSeconds(record);
     if (left < spec.duration) {
@@ -93,15 +121,19 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     const now = journal.find(record);
     if (now === undefined || !isKept(now)) return { reason: "not-kept" };
     const setup = request.setsUp || spec.setup !== kept.setup ? number : (record.round?.setup ?? 1);
+    const extendedBefore = terms?.extendedSeconds ?? 0;
     const round = {
       number,
       specDigest,
       firstAttempt: now.attempt + 1,
-      setup,
-      extendedBefore: terms?.extendedSeconds ?? 0,
+      setup: job === undefined ? setup : 1,
+      extendedBefore,
+      ...(extendedBefore === record.round?.extendedBefore && { hasSameEnd: true }),
     };
-    logs.clear(record, record.envelope.workers);
-    journal.recordRound(now, round, { envelope: envelopeOf(spec), key }, reader.now());
+    if (job === undefined) logs.clear(record, record.envelope.workers);
+    else logs.forget(record);
+    journal.recordRound(now, round, { envelope, key, job, note: request.note }, reader.now());
+    this.deps.holds.note(record, request.hasNext ?? false);
     wake();
     return undefined;
   }

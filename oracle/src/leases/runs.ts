@@ -2,10 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import {
   type AnswerOf,
   DekuperError,
-  destinationsOf,
-  type EndReason,
-  endedBecause,
   isDekuperError,
+  type JobRef,
   type LeaseRef,
   type Member,
   type RequestOf,
@@ -21,18 +19,12 @@ import { otherSeatsOf } from "../peers/mesh/seats.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { digestOfPin, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";
-import type {
-  EarlierAttemptSave,
-  LeaseJournal,
-  LeaseRecord,
-  LeaseSecrets,
-} from "../storage/journal/leases.ts";
-import { bundleInfoOf, snapshotInfoOf } from "../storage/journal/snapshots.ts";
-import { deletionTimeOf } from "./deletion.ts";
+import type { LeaseJournal, LeaseRecord, LeaseSecrets } from "../storage/journal/leases.ts";
 import type { ExtensionSigner } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
+import type { MachineHolds } from "./machine-holds.ts";
+import { isPausedAndSaved, phaseOf, statusOf } from "./run-status.ts";
 import { findSpecMismatch, type TaskDataStore } from "./task-data.ts";
-import { workerStatesOf } from "./worker-states.ts";
 
 export interface RunServiceDeps {
   readonly journal: LeaseJournal;
@@ -49,6 +41,7 @@ export interface RunServiceDeps {
   readonly hurry: () => void;
   /** Called when a consumer says that it is going to send the task's key, or is still there after sending it. */
   readonly onKeyPromised?: (lease: LeaseRef) => void;
+  readonly holds: Pick<MachineHolds, "note" | "untilResult">;
   readonly extensions: Pick<ExtensionSigner, "sign">;
   /** Returns the Unix time at which a lease's commands will be stopped, if the node is being drained. */
   readonly drainAt?: (record: LeaseRecord) => number | undefined;
@@ -61,8 +54,6 @@ export interface RunServiceDeps {
 const MAX_SPECS_PER_RESPONSE = 200;
 /** A supervisor asks for the status at least every five seconds. */
 const WATCHED_SECONDS = 20;
-/** Exit code after SIGKILL. */
-const SIGKILL_EXIT_CODE = 128 + 9;
 
 /** Answers consumers' requests about their runs. */
 export class RunService
@@ -84,8 +75,9 @@ export class RunService
    * Accepts the task's key, and stores it on disk before responding. Throws `BLOB_NOT_FOUND` if the spec or inputs are
    * missing, and `BLOB_CORRUPT` if the key does not decrypt them.
    */
-  async start({ taskId, index, ...named }: RequestOf<"start">, caller: Caller): Promise<RunStatus> {
-    const record = this.find({ taskId, index }, caller);
+  async start({ taskId, index, job, ...named }: RequestOf<"start">, caller: Caller): Promise<RunStatus> {
+    const record = this.find({ taskId, index, job }, caller);
+    if (!record.isClosed) this.deps.holds.note(record, named.hasNext);
     const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
     const { members = [] } = named;
     if (record.envelope.group !== undefined && named.members !== undefined) this.seat(record, members);
@@ -97,7 +89,7 @@ export class RunService
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
       this.deps.journal.recordMembers(record, record.site, members);
     this.deps.hurry();
-    return this.status({ taskId, index }, caller);
+    return this.status({ taskId, index, job }, caller);
   }
 
   /** Replaces the list of the other seats of a replica's group. Throws `WRONG_STATE` for a task without roles. */
@@ -106,88 +98,61 @@ export class RunService
     return {};
   }
 
-  async status({ awaitsOrder, ...lease }: RequestOf<"status">, caller: Caller): Promise<RunStatus> {
-    const record = this.find(lease, caller);
+  async status(request: RequestOf<"status">, caller: Caller): Promise<RunStatus> {
+    const { awaitsOrder, awaitsResult, hasNext, ...lease } = request;
+    const record = this.findNearest(lease, caller);
+    if (isLaterJob(lease, record))
+      return { phase: "over", attempt: 0, workers: [], left: { reason: "not-kept" } };
+    if (record.isFollowed) return statusOf(record, { attempts: [...(record.attempts ?? [])] });
+    if (phaseOf(record) !== "over") this.deps.holds.note(lease, hasNext);
+    if (awaitsResult && phaseOf(record) === "ending") {
+      await this.deps.holds.untilResult(lease);
+      return this.status(lease, caller);
+    }
     if (awaitsOrder || record.key !== undefined) this.deps.onKeyPromised?.(lease);
     this.noteAsked(lease);
-    const { steps, startedAt, attempt, envelope, run, checkpoint, previousCheckpoint, output, result, left } =
-      record;
-    const ended = endReasonOf(record);
-    const lastLogAt = await this.deps.logs.lastWrite(lease, envelope.workers);
-    const terms = this.deps.termsOf(lease);
-    const fundedUntil = terms?.fundedUntil;
+    const { steps, envelope, run, result, left, round, keepsUntil } = record;
+    const lastLogAt = await this.deps.logs.lastWrite(record, envelope.workers);
+    const [terms, seen] = [this.deps.termsOf(lease), this.deps.seen(lease)];
     // A command that has not started yet will get all the time by which the lease was extended.
-    const { round, keepsUntil } = record;
-    const applied = (this.deps.seen(lease)?.extendedSeconds ?? 0) + (round?.extendedBefore ?? 0) || undefined;
+    const applied = (seen?.extendedSeconds ?? 0) + (round?.extendedBefore ?? 0) || undefined;
     const extendedSeconds =
       steps.has("started") && keepsUntil === undefined ? applied : terms?.extendedSeconds;
-    const traffic = (run ?? this.deps.seen(lease))?.traffic;
-    const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === SIGKILL_EXIT_CODE);
     const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.(record) : undefined;
-    const deletesAt = deletionTimeOf(record);
-    return {
-      phase: phaseOf(record),
+    const more = {
       ...(drainAt === undefined ? {} : { drainAt }),
-      attempt: attempt - (round?.firstAttempt ?? 1) + Number(steps.has("started")),
-      ...(round && { round: round.number }),
-      ...(keepsUntil && { keepsUntil }),
-      workers: [
-        ...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers, record.isInterruptible)),
-      ],
-      ...(startedAt === undefined ? {} : { startedAt }),
-      ...(run === undefined && this.deps.seen(lease)?.isInSetup && { isInSetup: true }),
       ...(lastLogAt === undefined ? {} : { lastLogAt }),
-      ...(fundedUntil === undefined ? {} : { fundedUntil }),
+      ...(terms && { fundedUntil: terms.fundedUntil }),
       ...(extendedSeconds === undefined ? {} : { extendedSeconds }),
-      ...(traffic === undefined || destinationsOf(envelope).length === 0 ? {} : { traffic }),
-      ...(checkpoint === undefined ? {} : { checkpoint: bundleInfoOf(checkpoint) }),
-      ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: bundleInfoOf(previousCheckpoint) }),
-      ...(output === undefined ? {} : { output: bundleInfoOf(output) }),
-      ...(record.snapshot && !record.snapshot.isGiven && { snapshot: record.snapshot }),
-      ...(record.fallback && !record.fallback.isGiven && { fallback: snapshotInfoOf(record.fallback) }),
-      ...(record.previous &&
-        (record.previous.checkpoint ?? record.previous.output) && {
-          previous: snapshotInfoOf(record.previous),
-        }),
-      ...(record.slowCopy && { slowCopy: record.slowCopy }),
-      ...(record.newer && {
-        newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
-      }),
-      ...(record.earlier && { earlier: earlierAttemptStatus(record, record.earlier) }),
       ...((envelope.providers ?? envelope.group) === undefined
         ? {}
         : { links: [...this.deps.linksOf(lease)] }),
-      ...(result === undefined ? {} : { result }),
-      ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
-      ...(record.fetchedAt !== undefined && { isFetched: true }),
-      ...(left === undefined ? {} : { left }),
-      ...(ended === undefined ? {} : { ended }),
-      ...(record.pause?.sentAt !== undefined &&
-        (result ?? left) === undefined && {
-          pause: { isSaved: isPausedAndSaved(record), ...(wasKilled && { wasKilled }) },
-        }),
+      ...(run === undefined && seen?.isInSetup && { isInSetup: true }),
       ...this.deps.moreOf?.(record),
     };
+    return statusOf(record, more, { seen, endsAt: terms?.endsAt });
   }
 
-  async spec(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["spec"]> {
+  async spec(lease: JobRef, caller: Caller): ReturnType<RequestHandlers["spec"]> {
     const specs = await this.deps.blobs.pins(savedPinPrefixOfKind(this.find(lease, caller), "spec"));
     specs.sort((one, other) => other.changedAt - one.changedAt);
     return { digests: specs.slice(0, MAX_SPECS_PER_RESPONSE).map(({ name }) => digestOfPin(name)) };
   }
 
-  async note(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["note"]> {
+  async note(lease: JobRef, caller: Caller): ReturnType<RequestHandlers["note"]> {
     const { note } = this.find(lease, caller);
     return note === undefined ? {} : { note };
   }
 
   /** Stops the commands. The node delivers their output so far, and does not keep the pods warm. */
   async stop({ why, ...lease }: RequestOf<"stop">, caller: Caller): Promise<RunStatus> {
-    const record = this.find(lease, caller);
-    if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
-    else if (record.keepsUntil !== undefined) this.deps.journal.recordRelease(lease);
+    const { journal } = this.deps;
+    const named = this.findNearest(lease, caller);
+    const record = (lease.job === undefined && journal.find(lease)) || named;
+    if (record.keepsUntil !== undefined) journal.recordRelease(record);
+    else if (!record.isClosed && record.result === undefined) journal.recordStop(record, "consumer", why);
     this.deps.hurry();
-    return this.status(lease, caller);
+    return this.status({ ...lease, job: lease.job ?? record.job }, caller);
   }
 
   async pause(
@@ -212,11 +177,8 @@ export class RunService
     return extensions.sign(facts, endsAt);
   }
 
-  async kept(
-    { taskId, index, checkpoint }: RequestOf<"kept">,
-    caller: Caller,
-  ): Promise<Record<string, never>> {
-    const record = this.find({ taskId, index }, caller);
+  async kept({ checkpoint, ...job }: RequestOf<"kept">, caller: Caller): Promise<Record<string, never>> {
+    const record = this.find(job, caller);
     if (record.checkpoint?.digest === checkpoint) this.deps.journal.recordKept(record, checkpoint);
     if (record.result?.statement.delivery === checkpoint) this.deps.journal.recordResultSaved(record);
     return {};
@@ -266,43 +228,21 @@ export class RunService
     journal.recordKey(record, secrets);
   }
 
-  /** Finds a lease of the caller. Throws for other consumers' leases as if they did not exist. */
-  find(lease: LeaseRef, { consumer }: Caller): LeaseRecord {
-    const record = this.deps.journal.find(lease);
+  /** Finds a job of the caller. Throws for other consumers' leases as if they did not exist. */
+  find(job: JobRef, caller: Caller): LeaseRecord {
+    const record = this.findNearest(job, caller);
+    if (!isLaterJob(job, record)) return record;
+    throw new DekuperError("NOT_FOUND", `Lease ${leaseName(job)} has had no job ${job.job}.`);
+  }
+
+  /** Like `find`, but returns the lease's newest job in place of one that it has never got. */
+  private findNearest(lease: JobRef, { consumer }: Caller): LeaseRecord {
+    const record = this.deps.journal.findJob(lease);
     if (record === undefined || record.consumer !== consumer)
       throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(lease)} of this consumer's.`);
     return record;
   }
 }
 
-/** Returns the run's phase as it is reported to the consumer. */
-export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStatus["phase"] {
-  if (result !== undefined || left !== undefined) return "over";
-  if (!steps.has("hired") || key === undefined) return "waiting";
-  if (!steps.has("started")) return "starting";
-  return run === undefined ? "running" : "ending";
-}
-
-export const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
-  pause?.sentAt !== undefined && savedAttempt === attempt;
-
-/** Returns why the commands were stopped, in cases where the result's outcome does not explain it. */
-function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | undefined {
-  if (stopCause === undefined && run?.noGpu !== undefined) return { reason: run.noGpu };
-  if (stopCause === "moved") return endedBecause("moved");
-  if (stopCause === "idle" || stopCause === "lead-ended" || stopCause === "lead-lost")
-    return endedBecause(stopCause, "node");
-  return stopCause === "disk-full" ? endedBecause("task-disk-full") : stopReason;
-}
-
-function earlierAttemptStatus(
-  { round }: LeaseRecord,
-  { attempt, checkpoint, output, step }: EarlierAttemptSave,
-): RunStatus["earlier"] {
-  return {
-    attempt: attempt - (round?.firstAttempt ?? 1) + 1,
-    ...(checkpoint && { checkpoint: bundleInfoOf(checkpoint) }),
-    ...(output && { output: bundleInfoOf(output) }),
-    ...(step !== undefined && { step }),
-  };
-}
+/** Tells whether a request names a job that its lease has never got. */
+const isLaterJob = ({ job = 1 }: JobRef, record: LeaseRecord): boolean => job > (record.job ?? 1);

@@ -1,10 +1,11 @@
 import type { Envelope } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
-import { resultPinPrefix } from "../storage/chunks/pins.ts";
+import { inputPinPrefix, isUploadPin, resultPinPrefix } from "../storage/chunks/pins.ts";
 import type { EndedRun, LeaseRecord } from "../storage/journal/leases.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { podRanksOf } from "./places.ts";
+import type { PodsWait } from "./plan/keep.ts";
 import type { StallTimeout } from "./progress/silence.ts";
 import { storeResultBundle } from "./result/delivery.ts";
 import { outcomeOf, signResult } from "./result/statement.ts";
@@ -15,15 +16,15 @@ import { workerStatesOf } from "./worker-states.ts";
 const SIGTERM_EXIT_CODE = 128 + 15;
 
 /**
- * Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil` returns when the warm pods
- * expire.
+ * Stores the checkpoints, outputs and logs of all workers, then signs the result. `podsWait` returns how long the
+ * pods then wait for another run.
  */
 export async function storeAndSignResult(
   record: LeaseRecord,
   seen: LeaseObservation,
   deps: LeaseActionDeps,
   limit: StallTimeout,
-  keepsUntil?: () => number | undefined,
+  podsWait?: () => PodsWait | undefined,
 ): Promise<void> {
   const { journal, snapshots, logs, blobs, clock } = deps;
   const { key, envelope } = record;
@@ -61,7 +62,12 @@ export async function storeAndSignResult(
   );
   await blobs.sync(pin);
   const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
-  journal.recordResult(record, result, keepsUntil?.());
+  const wait = podsWait?.();
+  // Inputs that are encrypted with this job's own key are of no use to the next, and would pile up.
+  const hasOwnInputs = key.inputs !== undefined && !key.volumes?.some(({ folder }) => folder === "inputs");
+  const uploads = wait?.heldAt && hasOwnInputs ? await blobs.pins(inputPinPrefix(record)) : [];
+  if (uploads.length > 0) await blobs.drop(uploads.filter(({ name }) => isUploadPin(name)));
+  journal.recordResult(record, result, wait);
 }
 
 /** Appends an explanation to the log of a worker that the kubelet evicted for exceeding its storage. */

@@ -3,6 +3,7 @@ import {
   type AnswerOf,
   DekuperError,
   type ErrorCode,
+  type JobRef,
   type LeaseRef,
   type RequestOf,
   type WorkerStats,
@@ -10,7 +11,8 @@ import {
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { ChunkServer } from "../peers/chunk-service.ts";
 import type { Caller, RequestHandlers, SessionHandlers } from "../peers/peer.ts";
-import { phaseOf, type RunService } from "./runs.ts";
+import { phaseOf } from "./run-status.ts";
+import type { RunService } from "./runs.ts";
 
 type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
 
@@ -30,9 +32,14 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
     this.runs = runs;
   }
 
-  async shell({ taskId, index, rank, ...target }: RequestOf<"shell">, caller: Caller): Promise<Duplex> {
+  async shell({ taskId, index, job, rank, ...target }: RequestOf<"shell">, caller: Caller): Promise<Duplex> {
     // Let a shell reconnect during a restart, so that the cluster can tell it what happened to its command.
-    const key = this.running({ taskId, index }, rank, caller, target.isAgain ? undefined : "WRONG_STATE");
+    const key = this.running(
+      { taskId, index, job },
+      rank,
+      caller,
+      target.isAgain ? undefined : "WRONG_STATE",
+    );
     return this.driver.join(key, rank, target, caller.signal);
   }
 
@@ -58,14 +65,15 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
    * Checks that the worker is running. Throws `WRONG_STATE` if the run has ended, or the code `notYet` (if given) if it
    * has not started.
    */
-  private running(lease: LeaseRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
+  private running(lease: JobRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
     const record = this.runs.find(lease, caller);
-    const phase = record.keepsUntil === undefined ? phaseOf(record) : "running";
+    const phase =
+      record.keepsUntil === undefined || record.heldAt !== undefined ? phaseOf(record) : "running";
     const { workers } = record.envelope;
     if (phase === "over" || phase === "ending") throw new DekuperError("WRONG_STATE", "The run has ended.");
     if (phase !== "running" && notYet !== undefined)
       throw new DekuperError(notYet, "The run's command has not started yet.");
-    if (rank < workers) return lease;
+    if (rank < workers) return { taskId: lease.taskId, index: lease.index };
     throw new DekuperError("NOT_FOUND", `The run has no worker ${rank}: its last is ${workers - 1}.`);
   }
 }

@@ -10,7 +10,7 @@ import { endedBecause } from "@dekuper/protocol";
 import type { Clock } from "../base/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
-import { isPausedAndSaved } from "./runs.ts";
+import { isPausedAndSaved } from "./run-status.ts";
 
 export interface ShutdownDeps {
   readonly journal: Pick<LeaseJournal, "live" | "find" | "recordPause" | "recordRelease" | "recordStop">;

@@ -19,7 +19,7 @@ import type { FollowUpRun, LeaseRecord, LeaseSecrets } from "../storage/journal/
 
 /** Gives access to the tasks' encrypted data on the node's disk. The daemon decrypts only task specs and manifests. */
 export class TaskDataStore {
-  private readonly blobs: Pick<BlobStore, "lacks" | "read" | "add" | "sync">;
+  private readonly blobs: Pick<BlobStore, "lacks" | "read" | "put" | "add" | "sync">;
 
   constructor(blobs: TaskDataStore["blobs"]) {
     this.blobs = blobs;
@@ -37,6 +37,11 @@ export class TaskDataStore {
       await taskKeyFromSecrets(secrets).open(await this.blobs.read(secrets.spec)),
       (round ?? order).specDigest,
     );
+  }
+
+  /** Stores an encrypted spec that has come with a request. Throws `BLOB_CORRUPT` unless it has this digest. */
+  async putSpec(lease: ConsumerLease, digest: Digest, bytes: Uint8Array): Promise<void> {
+    await this.blobs.put(savedPinPrefixOfKind(lease, "spec") + digest, digest, bytes);
   }
 
   /** Flushes a run's data to disk, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a file tree is missing. */

@@ -10,7 +10,7 @@ import { errorFields, type OracleLog } from "../base/log.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import {
   digestOfPin,
-  inputPinPrefix,
+  isInputPin,
   ownerOfPin,
   resultPinPrefix,
   savedPinPrefixOfKind,
@@ -25,7 +25,7 @@ import { deletionTimeOf } from "./deletion.ts";
 export interface UpkeepDeps {
   readonly blobs: Pick<BlobStore, "pins" | "drop">;
   readonly logs: Pick<LogStore, "sweep">;
-  readonly journal: Pick<LeaseJournal, "sweep" | "find">;
+  readonly journal: Pick<LeaseJournal, "sweep" | "find" | "findJob">;
   /** Other services that store chunks. `tidy` removes whatever has expired by `now`, in Unix seconds. */
   readonly holders: readonly { tidy(now: number): Promise<void> }[];
   readonly clock: Clock;
@@ -52,10 +52,13 @@ export async function runCleanupLoop(deps: UpkeepDeps, signal: AbortSignal): Pro
 export async function deleteExpiredData({ blobs, logs, journal, holders, clock }: UpkeepDeps): Promise<void> {
   const now = clock.now();
   const seconds = Math.floor(now / 1000);
-  const byLease = Map.groupBy(await blobs.pins(""), ({ name }) => JSON.stringify(ownerOfPin(name).lease));
+  const byLease = Map.groupBy(await blobs.pins(""), ({ name }) =>
+    JSON.stringify([ownerOfPin(name).lease, isInputPin(name)]),
+  );
   for (const pins of byLease.values()) {
-    const { lease } = ownerOfPin(pins[0]?.name ?? "");
-    const record = lease && journal.find(lease);
+    const { name = "" } = pins[0] ?? {};
+    const { lease } = ownerOfPin(name);
+    const record = lease && (isInputPin(name) ? journal.find(lease) : journal.findJob(lease));
     const isSpare = ({ name }: Pin) => lease !== undefined || name === `${TEMPORARY_PIN_PREFIX}orphans`;
     await blobs.drop(
       pins.filter((pin) =>
@@ -72,7 +75,7 @@ export async function deleteExpiredData({ blobs, logs, journal, holders, clock }
 /** Returns true if a lease still needs this pin. While the lease is active, `Bundles` drops superseded trees itself. */
 function isPinNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
   const { closedAt, round, previousCheckpoint } = record;
-  if (name.startsWith(inputPinPrefix(record))) return closedAt === undefined;
+  if (isInputPin(name)) return closedAt === undefined;
   if (closedAt !== undefined && now / 1000 > (deletionTimeOf(record) as number)) return false;
   if (name.includes("/delivery/")) return name.startsWith(resultPinPrefix(record, round?.number));
   if (closedAt === undefined || name.startsWith(savedPinPrefixOfKind(record, "spec"))) return true;

@@ -1,7 +1,7 @@
 import type { LeaseRef, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { isLabController } from "../cluster/lab-controller.ts";
-import { phaseOf } from "../leases/runs.ts";
+import { phaseOf } from "../leases/run-status.ts";
 import type { Drain } from "../offers/availability/drain.ts";
 import type { HealthProblem, HealthWarning } from "../offers/availability/health.ts";
 import type { Reachability } from "../peers/reach/reach.ts";

@@ -8,11 +8,11 @@ import type { PeerContext } from "./options.ts";
  */
 export function serveLogs({ logStore: store, readPolicy: policy, count }: PeerContext) {
   return async (request: RequestOf<"logs">, { caller, stream, touch }: IncomingCall): Promise<void> => {
-    const { taskId, index, rank, offset, follow } = request;
+    const { offset, follow, ...id } = request;
     if (caller.consumer === undefined || policy.consumerOf(request) !== caller.consumer)
       throw new DekuperError("READ_DENIED", "This node has no such run of this consumer's.");
     const { signal } = caller;
-    const log = await store.read({ taskId, index, rank }, { offset, follow, signal });
+    const log = await store.read(id, { offset, follow, signal });
     await stream.writeFrame(encodeAnswer("logs", { offset: log.offset }));
     try {
       for await (const bytes of log.bytes) {

@@ -36,11 +36,11 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
     streams: { most: 512, mostOfOne: 64 },
     requests: { burst: 256, perSecond: 16 },
   },
-  // Each detached run is a client of its own. A full pool evicts from whoever has the most, so a large share harms nobody.
+  // A short job takes about a dozen requests. A full pool evicts from whoever has the most, so a large share harms nobody.
   customer: {
     connections: { most: 512, mostOfOne: 128 },
     streams: { most: 1024, mostOfOne: 512 },
-    requests: { burst: 512, perSecond: 64 },
+    requests: { burst: 1024, perSecond: 512 },
   },
   node: {
     connections: { most: 512, mostOfOne: 8 },

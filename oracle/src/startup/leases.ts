@@ -12,6 +12,7 @@ import { KeyWaits } from "../leases/key-waits.ts";
 import { LeaseVolumes } from "../leases/lease-volumes.ts";
 import { LogCapture } from "../leases/log-capture.ts";
 import { LeaseLoop } from "../leases/loop.ts";
+import { MachineHolds } from "../leases/machine-holds.ts";
 import { slowCopyOf } from "../leases/plan/slow-copy.ts";
 import { AttemptTimes } from "../leases/progress/attempt-times.ts";
 import { CopyProgress } from "../leases/progress/copy-progress.ts";
@@ -64,6 +65,7 @@ export function runLeases(
   const shared = {
     ...base,
     ...chain,
+    holds: new MachineHolds(base.clock),
     allocator,
     progress,
     deployment,
@@ -199,6 +201,6 @@ export function runLeases(
     usage,
     saveForShutdown: (options) =>
       saveForShutdown({ ...asked, isWatched: (lease) => runs.isWatched(lease) }, options),
-    reruns: new RerunService({ ...asked, runs, wake: () => loop.wake() }),
+    reruns: new RerunService({ ...asked, runs, runQueue, wake: () => loop.wake() }),
   };
 }

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from "node:test";
 import { encodeSpec, envelopeOf, specDigest, TaskKey, type TaskSpec } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
+import { MachineHolds } from "../../src/leases/machine-holds.ts";
 import { RunService } from "../../src/leases/runs.ts";
 import { TaskDataStore } from "../../src/leases/task-data.ts";
 import { LeaseJournal } from "../../src/storage/journal/leases.ts";
@@ -37,6 +38,7 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
     seen: () => cluster.seen,
     linksOf: () => [],
     hurry,
+    holds: new MachineHolds({ now: () => 0 }),
   });
   const caller = { consumer: address(3), signal: t.signal };
   const request = { ...lease, key: bytesToHex(seed), salt: spec.salt, spec: sealed.name };

@@ -93,6 +93,7 @@ export async function aSignedRun(...sites: readonly Site[]) {
     network,
     lease: async () => undefined,
     node: async () => ({ offer: { name: "gpu.farm" } }),
+    resultsOf: async ({ result }: { result: Digest }) => [result],
     run: async (id: Digest) =>
       tasks.get(id) ?? Promise.reject(new DekuperError("NOT_FOUND", "No such task.")),
   } as unknown as Market;

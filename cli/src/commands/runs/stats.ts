@@ -107,11 +107,13 @@ async function sampleUsage(
   signal: AbortSignal,
 ): Promise<WorkerUsage[]> {
   return Promise.all(
-    places.map(async ({ node, taskId, index, rank, worker }, at): Promise<WorkerUsage> => {
-      const now = await links.ask(node, "stats", { taskId, index, rank }, signal).catch((error: unknown) => {
-        if (isDekuperError(error) && error.retryable) return undefined;
-        throw error;
-      });
+    places.map(async ({ node, taskId, index, job, rank, worker }, at): Promise<WorkerUsage> => {
+      const now = await links
+        .ask(node, "stats", { taskId, index, job, rank }, signal)
+        .catch((error: unknown) => {
+          if (isDekuperError(error) && error.retryable) return undefined;
+          throw error;
+        });
       const last = before[at]?.now;
       return { worker, now, cpus: now && last && busyCpus(last, now) };
     }),

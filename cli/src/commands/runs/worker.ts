@@ -53,11 +53,11 @@ export function readRank(text: string, workers: number = MAX_WORKERS): number {
 export async function waitForWorkersToStart(
   context: CommandContext,
   { links }: Session,
-  { node, taskId, index }: NodeLeaseRef,
+  { node, taskId, index, job }: NodeLeaseRef,
 ): Promise<void> {
   const { progress, signal } = context;
   const hasStarted = async (): Promise<boolean> => {
-    const status = await links.ask(node, "status", { taskId, index }, signal).catch(() => undefined);
+    const status = await links.ask(node, "status", { taskId, index, job }, signal).catch(() => undefined);
     if (status?.phase !== "waiting" && status?.phase !== "starting") return true;
     progress.step("waiting for the command to start");
     return false;

@@ -53,6 +53,7 @@ export async function startAttempt(
   const trees = {
     attempt,
     round,
+    isClean: order.isClean,
     seed,
     salt: spec.salt,
     trees: others,
@@ -68,7 +69,7 @@ export async function startAttempt(
     ...(order.authority !== undefined && { DEKUPER_PRIVATE_CA: order.authority }),
     ...(setup !== undefined && setup > 1 && { DEKUPER_SETUP_ROUND: `-${setup}` }),
   };
-  const mayShareSetup = spec.setup !== undefined && (spec.keep ?? round) !== undefined;
+  const mayShareSetup = spec.setup !== undefined && (spec.keep ?? round) !== undefined && !order.isClean;
   const ranks = ranksOfSite(spec, site);
   const pods = rest.map((worker) => {
     const place = workers.indexOf(worker);

@@ -27,6 +27,7 @@ export interface UnpackTreesRequest {
   readonly rank?: number | undefined;
   readonly volumes?: readonly WorkerVolume[] | undefined;
   readonly round?: number | undefined;
+  readonly isClean?: boolean | undefined;
 }
 
 export interface UnpackingPod extends ReceivingPod {
@@ -57,7 +58,11 @@ export async function unpackTreesInPods(
     const { link, order } = pods[pod] as UnpackingPod;
     const body = { ...order, ...(pods.length > 1 && { shares: true }) };
     const answer = await link.ask({ method: "POST", path: "/open", body }, signal);
-    const { missing, step = 0 } = answer as { missing: Digest[]; step?: number };
+    const { missing, step = 0, spoiled } = answer as { missing: Digest[]; step?: number; spoiled?: string };
+    if (spoiled !== undefined)
+      throw new DekuperError("WRONG_STATE", `The previous job has changed ${spoiled}.`, {
+        details: { isSpoiled: true },
+      });
     const [first] = missing;
     if (first === undefined) return;
     // An agent that keeps losing chunks repeats its list, so it is enough to count the first of them.

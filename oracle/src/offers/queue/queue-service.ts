@@ -122,6 +122,18 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
     return this.tickets.mayExtend(await this.read(), leaseName(lease), { ...demandOf(lease), from, until });
   }
 
+  /** Tells whether a lease whose job has ended may run its consumer's next one, or has to leave its machines to the queue. */
+  async mayContinue(lease: LeaseRecord, next: Envelope): Promise<boolean> {
+    if (!this.isOn || this.tickets.members().size === 0) return true;
+    const facts = await this.read();
+    const need = {
+      member: this.memberOf(lease.consumer),
+      demand: demandOf(lease),
+      seconds: leaseSeconds(next),
+    };
+    return this.tickets.mayContinue(facts, leaseName(lease), need);
+  }
+
   /** Takes or renews the ticket of a consumer that may order this task here. */
   async wait(
     { ticket: id, envelope, group, notBefore, isStandby }: RequestOf<"wait">,

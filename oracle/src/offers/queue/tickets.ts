@@ -206,10 +206,49 @@ export class Tickets {
     });
   }
 
+  /**
+   * Tells whether a lease may run its member's next job, which it may if no run that waits for such machines would be ahead of
+   * that job once the lease had ended. The member's oldest ticket for as many GPUs stands for the job.
+   */
+  mayContinue(facts: QueueFacts, lease: string, next: Need): boolean {
+    this.plan(facts);
+    const leases = facts.leases.filter(({ name }) => name !== lease);
+    const contenders = this.contendersOf(facts);
+    const isWaiting = ({ isSilent, claim }: Contender): boolean => !isSilent && claim === undefined;
+    const isAlike = ({ member, demand, group }: Contender): boolean =>
+      member === next.member && gpusOf(demand) === gpusOf(next.demand) && group === undefined;
+    const known = contenders.find((contender) => isWaiting(contender) && isAlike(contender));
+    const own = known ?? { key: OWN_KEY, ...next };
+    const places = planQueue(
+      known ? contenders : [...contenders, own],
+      this.nodeOf({ ...facts, leases }),
+      facts.now,
+    );
+    const { pools } = next.demand;
+    const isRival = ({ contender, isTurn }: Place): boolean =>
+      !isTurn &&
+      isWaiting(contender) &&
+      !isAlike(contender) &&
+      (contender.demand.pools?.some((pool) => pools?.includes(pool) ?? true) ?? true);
+    const at = places.findIndex(({ contender }) => contender === own);
+    if (places.slice(0, at).some(isRival)) return false;
+    const rivals = places.filter(isRival).flatMap(({ contender }) => this.tickets.get(contender.key) ?? []);
+    const overtaken = this.overtakenBy(this.tickets.get(own.key) ?? next, rivals, []);
+    if (!overtaken.some(({ overtakenAt }) => overtakenAt === undefined)) return true;
+    for (const ticket of overtaken) ticket.overtakenAt ??= facts.now;
+    this.save();
+    return true;
+  }
+
   /** Only each member's oldest run ages, or a long list of runs would soon be ahead of everybody. */
-  private overtakenBy(winner: Ticket, waiting: readonly Ticket[], passed: readonly Ticket[]): Ticket[] {
+  private overtakenBy(
+    winner: Pick<Ticket, "member">,
+    waiting: readonly Ticket[],
+    passed: readonly Ticket[],
+  ): Ticket[] {
     const all = [...this.tickets.values()];
-    const older = all.slice(0, all.indexOf(winner)).filter((ticket) => waiting.includes(ticket));
+    const at = all.indexOf(winner as Ticket);
+    const older = all.slice(0, at < 0 ? undefined : at).filter((ticket) => waiting.includes(ticket));
     return [...Map.groupBy(older, ({ member }) => member).values()]
       .flatMap((own) => own.slice(0, 1))
       .filter((ticket) => ticket.member !== winner.member && !passed.includes(ticket));

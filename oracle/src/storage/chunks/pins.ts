@@ -5,18 +5,19 @@
  * A consumer may read its own pins under `saved/`. It may not read its uploads under `given/`, because it supplies their
  * digests, and could list those of other consumers' chunks.
  */
-import type { Digest, LeaseRef } from "@dekuper/protocol";
+import type { Digest, JobRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 
-/** A lease and its consumer. */
-export type ConsumerLease = LeaseRef & { readonly consumer: Address };
+/** A lease and its consumer. Its jobs share their inputs' pins, and each has its own for what it saves. */
+export type ConsumerLease = JobRef & { readonly consumer: Address };
 
-const leasePathOf = ({ consumer, taskId, index }: ConsumerLease): string => `${consumer}/${taskId}-${index}/`;
+const leasePathOf = ({ consumer, taskId, index }: ConsumerLease, job = 1): string =>
+  `${consumer}/${taskId}-${index}${job > 1 ? `-${job}` : ""}/`;
 
 /** Returns the prefix of all pins that a consumer may read. */
 export const readablePinPrefix = (consumer: Address): string => `saved/${consumer}/`;
 /** Returns the prefix of the pins that hold a lease's outputs and task manifests. */
-export const savedPinPrefix = (lease: ConsumerLease): string => `saved/${leasePathOf(lease)}`;
+export const savedPinPrefix = (lease: ConsumerLease): string => `saved/${leasePathOf(lease, lease.job)}`;
 /** Returns the prefix of a lease's saved pins of one kind. Each bundle or tree has a pin that ends with its digest. */
 export const savedPinPrefixOfKind = (lease: ConsumerLease, kind: "spec" | "checkpoint" | "output"): string =>
   `${savedPinPrefix(lease)}${kind}/`;
@@ -26,6 +27,7 @@ export const resultPinPrefix = (lease: ConsumerLease, round = 1): string =>
 
 /** Returns the prefix of the pins that hold a lease's input data. */
 export const inputPinPrefix = (lease: ConsumerLease): string => `given/${leasePathOf(lease)}`;
+export const isInputPin = (pin: string): boolean => pin.startsWith("given/");
 /** Returns the pin for a consumer's uploads to one worker, or to all workers if `rank` is omitted. */
 export const uploadPinOf = (lease: ConsumerLease, rank?: number): string =>
   `${inputPinPrefix(lease)}${rank ?? "all"}`;
@@ -67,13 +69,14 @@ export const volumePinPrefix = (volume: { consumer: Address; id: Hex; isNamed: b
 /** Parses a pin's name to find the consumer and the lease or volume that it belongs to, if any. */
 export function ownerOfPin(pin: string): {
   readonly consumer?: Address;
-  readonly lease?: LeaseRef;
+  readonly lease?: JobRef;
   readonly volume?: Hex;
 } {
   const [, consumer, holder = ""] = pin.split("/") as [string, Address, string?];
-  const [first, second = ""] = holder.split("-") as [Hex | "volume", string?];
+  const [first, second = "", job] = holder.split("-") as [Hex | "volume", string?, string?];
   if (first === "volume") return { consumer, volume: second as Hex };
-  return second === "" ? {} : { consumer, lease: { taskId: first, index: Number(second) } };
+  if (second === "") return {};
+  return { consumer, lease: { taskId: first, index: Number(second), ...(job && { job: Number(job) }) } };
 }
 
 /** Returns the digest of the tree or bundle that a pin holds, which is the last segment of its name. */

@@ -74,6 +74,8 @@ export interface FollowUpRun {
   readonly setup: number;
   /** Seconds by which the lease had already been extended when this run began. */
   readonly extendedBefore: number;
+  /** True if none of those seconds were added since the previous run began. */
+  readonly hasSameEnd?: boolean | undefined;
 }
 
 /** The Merkle tree of one worker's folder in a bundle. */
@@ -185,6 +187,11 @@ export interface LeaseRecord {
   readonly taskId: Hex;
   /** The lease's position in the task. */
   readonly index: number;
+  /**
+   * The number of the job that the record describes, once the lease has had more than one. A job starts in clean pods, and
+   * has its own log and saved files. The runs of a kept machine have no such number.
+   */
+  readonly job?: number | undefined;
   readonly consumer: Address;
   readonly order: Order;
   readonly envelope: Envelope;
@@ -236,7 +243,7 @@ export interface LeaseRecord {
   readonly attempts?: readonly AttemptTime[];
   readonly usage?: Usage;
   /** An encrypted note that the consumer stores with the run, in base64. */
-  readonly note?: string;
+  readonly note?: string | undefined;
   readonly pause?: Pause | undefined;
   readonly stopCause?: StopCause;
   /** The reason that the consumer gave for stopping the run. */
@@ -276,6 +283,10 @@ export interface LeaseRecord {
   readonly result?: SignedResult;
   /** The chain time (Unix seconds) until which the pods stay warm for another run. Cleared when they are released. */
   readonly keepsUntil?: number | undefined;
+  /** Set if the pods were held for the next job, and not released: the chain time at which this job's billing ended. */
+  readonly heldAt?: number | undefined;
+  /** True if another run has followed this one on its lease, so that the record is only history. */
+  readonly isFollowed?: boolean | undefined;
   /** When the consumer confirmed that it has saved the whole result, Unix seconds. */
   readonly fetchedAt?: number;
   /** Why the node aborted the lease without a result. */

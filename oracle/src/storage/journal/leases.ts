@@ -3,12 +3,14 @@ import {
   type AttemptTime,
   type Digest,
   type EndReason,
+  type JobRef,
   KEPT_SECONDS,
   LEAD_SEAT,
   type LeaseRef,
   type Member,
   PROTOCOL,
   type Refusal,
+  type ResultStatement,
   type Usage,
 } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
@@ -33,12 +35,17 @@ import { RecordReader } from "./record-reader.ts";
 import { changesForRestart, type RestartCause } from "./restart.ts";
 import { encryptText } from "./sealed.ts";
 import { changesForFallback, changesForSnapshot, isResumeUnverified } from "./snapshots.ts";
+import type { Row } from "./tables.ts";
 
 export type * from "./lease-record.ts";
 
 export type { RestartCause };
 
-/** Stores the state of leases in the daemon's database. Every write is safely on disk before its method returns. */
+/**
+ * Stores the state of leases in the daemon's database. Every write is safely on disk before its method returns.
+ *
+ * A lease's row describes its newest run. Each earlier one has a closed row, whose task id ends with the run's number.
+ */
 export class LeaseJournal {
   private readonly db: Database;
   private readonly secret: Uint8Array;
@@ -266,21 +273,23 @@ export class LeaseJournal {
   }
 
   /** Records that a client has a copy of this checkpoint. */
-  recordKept(lease: LeaseRef, checkpoint: Digest): void {
+  recordKept(lease: JobRef, checkpoint: Digest): void {
     this.change(lease, () => ({ kept: checkpoint }));
   }
 
   /** Records the final result. Later ones are ignored. */
-  recordResult(lease: LeaseRef, result: SignedResult, keepsUntil?: number): void {
-    this.change(lease, (facts) =>
-      facts.result ? {} : { result, ...(keepsUntil && !facts.stopCause && { keepsUntil }) },
-    );
+  recordResult(
+    lease: LeaseRef,
+    result: SignedResult,
+    wait?: Pick<LeaseRecord, "keepsUntil" | "heldAt">,
+  ): void {
+    this.change(lease, (facts) => (facts.result ? {} : { result, ...(!facts.stopCause && wait) }));
     this.did("result");
   }
 
   /** Records that the pods no longer stay warm for another run. */
   recordRelease(lease: LeaseRef): void {
-    this.change(lease, () => ({ keepsUntil: undefined }));
+    this.change(lease, () => ({ keepsUntil: undefined, heldAt: undefined }));
     this.did("released");
   }
 
@@ -288,7 +297,7 @@ export class LeaseJournal {
   recordRound(
     lease: LeaseRecord,
     round: FollowUpRun,
-    next: Pick<LeaseRecord, "envelope" | "key">,
+    next: Pick<LeaseRecord, "envelope" | "key" | "job" | "note">,
     at: number,
   ): void {
     const { taskId, index, order, pools, isInterruptible, quote, hiredAt, fetched, volumes } = lease;
@@ -300,17 +309,28 @@ export class LeaseJournal {
       strikes: 0,
       restartedAt: at,
       round,
+      job: next.job,
+      note: next.note,
     };
-    this.db.run(
-      "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
-      ...[
-        toJson({ order, envelope: next.envelope, protocol: PROTOCOL }),
-        toJson(facts),
-        encryptText(this.secret, toJson(next.key)),
-        taskId,
-        index,
-      ],
-    );
+    const history = { isFollowed: true, keepsUntil: null, job: next.job && next.job - 1 };
+    this.db.transaction(() => {
+      this.db.run(
+        `INSERT INTO leases (task_id, lease_index, consumer, terms, facts, created_at, over_at)
+         SELECT ?, lease_index, consumer, terms, json_patch(facts, ?), created_at, ? FROM leases
+         WHERE task_id = ? AND lease_index = ?`,
+        ...[`${taskId}-${round.number - 1}`, toJson(history), this.now(), taskId, index],
+      );
+      this.db.run(
+        "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
+        ...[
+          toJson({ order, envelope: next.envelope, protocol: PROTOCOL }),
+          toJson(facts),
+          encryptText(this.secret, toJson(next.key)),
+          taskId,
+          index,
+        ],
+      );
+    });
     this.did("round");
   }
 
@@ -319,7 +339,7 @@ export class LeaseJournal {
   }
 
   /** Records when the consumer first confirmed that it has downloaded the whole result. */
-  recordResultSaved(lease: LeaseRef): void {
+  recordResultSaved(lease: JobRef): void {
     this.change(lease, ({ fetchedAt = Math.floor(this.now() / 1000) }) => ({ fetchedAt }));
   }
 
@@ -329,13 +349,27 @@ export class LeaseJournal {
     this.did("left");
   }
 
-  find(lease: LeaseRef): LeaseRecord | undefined {
-    const row = this.db.get(
-      "SELECT * FROM leases WHERE task_id = ? AND lease_index = ?",
-      lease.taskId,
-      lease.index,
-    );
+  /** Finds the job that a consumer means, for whom a lease without a job's number is its first. */
+  findJob({ job = 1, taskId, index }: JobRef): LeaseRecord | undefined {
+    const newest = this.find({ taskId, index });
+    return job < (newest?.job ?? 1) ? this.find({ taskId, index, job }) : newest;
+  }
+
+  /** Finds a lease's newest run, or with `job` an earlier job of that number. */
+  find(lease: JobRef): LeaseRecord | undefined {
+    const row = this.rowOf(lease);
     return row && this.records.read(row);
+  }
+
+  /** Returns the results of all of a lease's runs, in order. */
+  resultsOf({ taskId, index, result }: LeaseRecord): ResultStatement[] {
+    const earlier = this.db.all(
+      "SELECT facts -> 'result' AS result FROM leases WHERE task_id GLOB ? AND lease_index = ? ORDER BY length(task_id), task_id",
+      `${taskId}-*`,
+      index,
+    );
+    const results = [...earlier.map((row) => fromJson<SignedResult>(row.result as string)), result];
+    return results.flatMap((one) => one?.statement ?? []);
   }
 
   /** Returns all leases that are not finished, the oldest first. It is the same array until the database changes. */
@@ -384,7 +418,12 @@ export class LeaseJournal {
 
   /** Removes leases that were closed before `before` (Unix milliseconds). Returns how many. */
   sweep(before: number): number {
-    return this.db.run("DELETE FROM leases WHERE over_at < ?", before);
+    // An open lease's last transaction lists the results of its earlier runs.
+    const open = "SELECT task_id FROM leases WHERE over_at IS NULL";
+    return this.db.run(
+      `DELETE FROM leases WHERE over_at < ? AND substr(task_id, 1, 66) NOT IN (${open})`,
+      before,
+    );
   }
 
   private need(lease: LeaseRef): LeaseRecord {
@@ -393,15 +432,19 @@ export class LeaseJournal {
     return record;
   }
 
-  private change(lease: LeaseRef, update: (facts: StoredLeaseState) => Partial<StoredLeaseState>): void {
-    const where = "WHERE task_id = ? AND lease_index = ?";
-    const row = this.db.get(`SELECT facts FROM leases ${where}`, lease.taskId, lease.index);
+  private rowOf({ taskId, index, job }: JobRef): Row | undefined {
+    const sql = "SELECT * FROM leases WHERE task_id = ? AND lease_index = ?";
+    return (job ? this.db.get(sql, `${taskId}-${job}`, index) : undefined) ?? this.db.get(sql, taskId, index);
+  }
+
+  private change(lease: JobRef, update: (facts: StoredLeaseState) => Partial<StoredLeaseState>): void {
+    const row = this.rowOf(lease);
     if (row === undefined) return;
     const facts = fromJson<StoredLeaseState>(row.facts as string);
     this.db.run(
-      `UPDATE leases SET facts = ? ${where}`,
+      "UPDATE leases SET facts = ? WHERE task_id = ? AND lease_index = ?",
       toJson({ ...facts, ...update(facts) }),
-      lease.taskId,
+      row.task_id as string,
       lease.index,
     );
   }

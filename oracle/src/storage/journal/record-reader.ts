@@ -32,7 +32,7 @@ export class RecordReader {
     const { steps, ...facts } = fromJson<StoredLeaseState>(row.facts as string);
     const terms = fromJson<Pick<LeaseRecord, "order" | "envelope" | "protocol">>(row.terms as string);
     return {
-      taskId: row.task_id as Hex,
+      taskId: (row.task_id as string).replace(/-\d+$/, "") as Hex,
       index: row.lease_index as number,
       consumer: row.consumer as Address,
       createdAt: row.created_at as number,

@@ -1,12 +1,12 @@
 import { EventEmitter, once } from "node:events";
 import { setImmediate } from "node:timers/promises";
-import type { LeaseRef } from "@dekuper/protocol";
+import type { JobRef } from "@dekuper/protocol";
 import { Database } from "../journal/database.ts";
 import { decrypt, encrypt } from "../journal/sealed.ts";
 import type { DatabaseDefinition } from "../journal/tables.ts";
 
-/** Identifies the log of one worker of a lease. */
-export interface LogId extends LeaseRef {
+/** Identifies the log of one worker of a job. */
+export interface LogId extends JobRef {
   readonly rank: number;
 }
 
@@ -289,5 +289,6 @@ export class LogStore {
   }
 }
 
-const logKeyOf = ({ taskId, index, rank }: LogId) => `${taskId} ${index} ${rank}`;
+const logKeyOf = ({ taskId, index, rank, job = 1 }: LogId) =>
+  `${taskId} ${index} ${rank}${job > 1 ? ` ${job}` : ""}`;
 const nowInSeconds = () => Math.floor(Date.now() / 1000);

@@ -206,3 +206,21 @@ describe("a node's queue", () => {
     assert.deepEqual([timeline.fits(need(1), 100), timeline.fits(need(1), 101)], [true, false]);
   });
 });
+
+describe("a machine whose job has ended", () => {
+  const mayContinue = ({ node }: ReturnType<typeof aLab>, { name, member, gpus, seconds }: Job): boolean =>
+    node.tickets.mayContinue(node.facts(), name, { member, demand: need(gpus), seconds });
+
+  it("takes its member's next job while only that member waits", () => {
+    assert.ok(mayContinue(aLab(1, [job("a0")], [job("a1"), job("a2")]), job("a0")));
+  });
+
+  it("yields to a colleague who has fewer GPUs, although its member's ticket is older", () => {
+    assert.ok(!mayContinue(aLab(2, [job("a0"), job("a1")], [job("a2"), job("b0")]), job("a0")));
+  });
+
+  it("goes on if the waiting colleague has more GPUs", () => {
+    const lab = aLab(3, [job("a0"), job("b0", 2)], [job("a1"), job("b1")]);
+    assert.ok(mayContinue(lab, job("a0")));
+  });
+});

@@ -24,7 +24,8 @@ export async function listRuns(from: {
     market.runs(key.account.address),
     runs === undefined ? [] : readableRuns(runs),
   ]);
-  const recordOf = (taskId: Hex) => own.find(({ orders }) => orders.includes(taskId));
+  const recordOf = (taskId: Hex) =>
+    own.find(({ orders, rerun }) => orders.includes(taskId) && !(rerun?.job && rerun.taskId === taskId));
   const groups = Map.groupBy(tasks.toReversed(), ({ taskId }) => recordOf(taskId)?.taskId ?? taskId);
   return [...groups].reverse().map(([taskId, same]) => {
     const run = mergeOrders(same as [RunSummary], recordOf(taskId));

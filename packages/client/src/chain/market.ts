@@ -43,7 +43,8 @@ import { type PaymentOptions, type PaymentStore, Payments, type SentPayment } fr
 import { untilPendingMined } from "./pending.ts";
 import { requireReceiver } from "./receiver.ts";
 import { type ReclaimResult, reclaim } from "./reclaim.ts";
-import { lockedForRuns, type RunSummary } from "./runs.ts";
+import { readResultList } from "./result-list.ts";
+import { type LeaseSummary, lockedForRuns, type RunSummary } from "./runs.ts";
 import { requireWallet, type SentTransaction, send } from "./send.ts";
 import { StateHistory } from "./state-history.ts";
 import type { Period, Statement } from "./statement.ts";
@@ -124,6 +125,8 @@ export interface Market {
   runs(consumer: Address): Promise<RunSummary[]>;
   /** Throws `NOT_FOUND` if there is no such task. */
   run(taskId: Hex): Promise<RunSummary>;
+  /** @internal Returns the digests of all results of a completed lease, or undefined if the RPC does not serve its last transaction. */
+  resultsOf(lease: LeaseSummary): Promise<readonly Hex[] | undefined>;
   /** Lists every change to an account's balance. This scans the period's logs, which can be slow. */
   statement(account: Address, period?: Period, options?: ScanOptions): Promise<Statement>;
   /** Like `statement`, for the last million blocks and in a few requests. Undefined if the RPC refuses so large a range. */
@@ -247,6 +250,7 @@ export function createMarket(options: MarketOptions): Market {
       const credits = { address: deployment.token, abi: creditsAbi } as const;
       return send(sender, "issue credits", { ...credits, functionName: "issue", args: [to, amount] });
     },
+    resultsOf: (lease) => readResultList({ client, network }, lease),
     run: async (taskId) => {
       const summary = await (await history()).run(taskId);
       if (summary !== undefined) return summary;

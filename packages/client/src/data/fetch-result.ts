@@ -3,6 +3,7 @@ import {
   type Digest,
   type EndReason,
   hasSkippedCheckpoint,
+  jobRefOf,
   type ResultStatement,
   type RunStatus,
   resultDigest,
@@ -45,7 +46,7 @@ export interface FetchedRun extends DownloadSummary, SignedResult {
   readonly unconfirmed?: readonly Address[] | undefined;
   /** Why the run ended, if the node gave more detail than the outcome. The signature does not cover this. */
   readonly ended?: EndReason | undefined;
-  /** The Unix time until which the node keeps the machine warm. Only then does it record a result, the last one, on the chain. */
+  /** The Unix time until which the node keeps the machine warm. Only then does it record the results on the chain. */
   readonly keepsUntil?: number | undefined;
   /** The run's sequence number on a kept machine. Omitted for the first run. */
   readonly round?: number | undefined;
@@ -89,7 +90,7 @@ const POLL_MS = 500;
  * Throws `RESULT_INVALID` if verification fails, and `WRONG_STATE` if there is no result, or none yet.
  */
 export async function fetchRun(options: {
-  readonly market: Pick<Market, "network" | "lease" | "run">;
+  readonly market: Pick<Market, "network" | "lease" | "run" | "resultsOf">;
   readonly links: Pick<PeerConnections, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
   /** If the run includes its spec, the spec's size limit is enforced on the result. */
@@ -140,11 +141,13 @@ export async function fetchRun(options: {
         issuing.catch(() => undefined); // it is awaited after the files
       },
     });
-    const onChain = found.map(({ lease, result, ...rest }) =>
-      checkOnChain(market, lease, result, until, rest),
+    const onChain = found.map(({ lease, result, status }) =>
+      checkOnChain(market, lease, result, until, status),
     );
     const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
-    const unconfirmed = found.flatMap(({ lease }, at) => (confirmed[at] ? [] : [lease.node]));
+    const unconfirmed = found.flatMap(({ lease, status }, at) =>
+      confirmed[at] || status.handOver ? [] : [lease.node],
+    );
     const { receipt, problem: receiptProblem } = await issuing;
     if (receipt !== undefined) await writeReceipt(receipt, sink);
     const behind = found.filter(({ status }) => status.newer?.isAtEnd);
@@ -259,7 +262,7 @@ async function requestResults(
   const asked = leases.map(async (lease, site) => {
     const { node, taskId, index } = lease;
     try {
-      return [{ site, lease, status: await links.ask(node, "status", { taskId, index }, signal) }];
+      return [{ site, lease, status: await links.ask(node, "status", jobRefOf(lease), signal) }];
     } catch (error) {
       signal.throwIfAborted();
       const state = (await market.run(taskId)).leases[index]?.state;
@@ -290,8 +293,9 @@ async function requireSigned(
 ): Promise<void> {
   const { taskId, index, node, inputs = run.inputs?.root } = lease;
   if (run.spec !== undefined && round !== run.round) throw mismatchError("round", round ?? 1, run.round ?? 1);
-  const sent = round === undefined ? undefined : (run.specDigest ?? (run.spec && specDigest(run.spec)));
-  if (sent !== undefined && statement.spec !== sent) throw mismatchError("spec", statement.spec, sent);
+  // Only a lease's first run has an order, against which `checkOnChain` checks the spec.
+  const sent = (round ?? lease.job) && (run.specDigest ?? (run.spec && specDigest(run.spec)));
+  if (sent && statement.spec !== sent) throw mismatchError("spec", statement.spec, sent);
   if (statement.taskId !== taskId) throw mismatchError("task", statement.taskId, taskId);
   if (statement.index !== index) throw mismatchError("lease", statement.index, index);
   if (inputs !== undefined && statement.inputs !== inputs)
@@ -303,30 +307,33 @@ async function requireSigned(
 /**
  * Waits for the node's final transaction, then checks that the result is for the ordered spec and matches the digest on
  * the chain. Returns false if the transaction does not arrive. That is not an error: the consumer has paid, and the node's
- * signature is still binding.
+ * signature is still binding. Nor does a job wait whose lease goes on.
  */
 export async function checkOnChain(
-  market: Pick<Market, "lease" | "run">,
-  { taskId, index }: NodeLeaseRef,
+  market: Pick<Market, "lease" | "run" | "resultsOf">,
+  { taskId, index, job }: NodeLeaseRef,
   { statement }: Result,
   signal: AbortSignal,
-  { keepsUntil, round }: Pick<RunStatus, "keepsUntil" | "round"> = {},
+  { keepsUntil, round, handOver }: Pick<RunStatus, "keepsUntil" | "round" | "handOver"> = {},
 ): Promise<boolean> {
-  const until = keepsUntil === undefined ? Date.now() + MINING_TIMEOUT_MS : 0;
+  if (handOver !== undefined && job !== undefined) return false;
+  const until = (keepsUntil ?? handOver) === undefined ? Date.now() + MINING_TIMEOUT_MS : 0;
   let lease = await market.lease(taskId, index);
   while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINING_TIMEOUT_MS)) {
     await pause(POLL_MS, signal);
     lease = await market.lease(taskId, index);
   }
   const { order, leases } = await market.run(taskId);
-  const result = leases[index]?.result;
-  // Only the first run on a kept machine has an order.
-  if (round === undefined && statement.spec !== order.specDigest)
+  const ended = leases[index];
+  const isFirst = (round ?? job) === undefined;
+  if (isFirst && statement.spec !== order.specDigest)
     throw mismatchError("spec", statement.spec, order.specDigest);
   if (lease !== undefined) return false;
   const digest = resultDigest(statement);
-  if (digest !== result) throw mismatchError("statement", digest, result);
-  return true;
+  if (digest === ended?.result) return true;
+  const listed = ended && (!isFirst || handOver) ? await market.resultsOf(ended) : [];
+  if (listed?.includes(digest) === false) throw mismatchError("statement", digest, ended?.result);
+  return listed !== undefined;
 }
 
 function noResultError(status: RunStatus): DekuperError {

@@ -1,4 +1,4 @@
-import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
+import { decodeSpec, isDekuperError, jobRefOf, type Order, type TaskSpec } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { NodeLeaseRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
@@ -16,8 +16,8 @@ export async function fetchSpec(from: {
   readonly signal?: AbortSignal | undefined;
 }): Promise<TaskSpec | undefined> {
   const { links, key, order, signal } = from;
-  const { node, taskId, index } = from.lease;
-  const answer = await links.ask(node, "spec", { taskId, index }, signal).catch(ignoreMissingSpec);
+  const { node } = from.lease;
+  const answer = await links.ask(node, "spec", jobRefOf(from.lease), signal).catch(ignoreMissingSpec);
   for (const digest of answer?.digests ?? []) {
     const spec = await links
       .get(node, digest, signal)

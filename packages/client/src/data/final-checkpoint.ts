@@ -6,6 +6,7 @@
 import {
   type BundleInfo,
   hasSkippedCheckpoint,
+  jobRefOf,
   KEPT_SECONDS,
   type RunStatus,
   type TaskSpec,
@@ -48,13 +49,13 @@ export async function acknowledgeResult(
   sites: SiteStatuses,
   signal?: AbortSignal,
 ): Promise<void> {
-  const requests = leases.map(async ({ node, taskId, index }, site) => {
+  const requests = leases.map(async (lease, site) => {
     const checkpoint = sites[site]?.result?.statement.delivery;
     if (checkpoint === undefined) return;
     await links.ask(
-      node,
+      lease.node,
       "kept",
-      { taskId, index, checkpoint },
+      { ...jobRefOf(lease), checkpoint },
       timeoutSignal(ACKNOWLEDGE_TIMEOUT_MS, signal),
     );
   });

@@ -7,6 +7,8 @@
 import {
   type AttemptTime,
   type Digest,
+  type JobRef,
+  jobRefOf,
   type LeaseRef,
   type Member,
   type Order,
@@ -28,14 +30,14 @@ export interface InputDigests {
   readonly isComplete: boolean;
 }
 
-/** A lease on the chain, and the node that holds it. */
-export interface NodeLeaseRef extends LeaseRef {
+/** A lease on the chain, and the node that holds it. `job` is set for a run that has followed others on the lease. */
+export interface NodeLeaseRef extends JobRef {
   readonly node: Address;
 }
 
 /** Identifies a run and its leases. Together with the spending key, this is enough to watch, stop or fetch the run. */
 export interface RunRef {
-  /** The task id of the run's first order. */
+  /** The task id of the run's first order. A job that took over a machine has an id of its own, which is not on the chain. */
   readonly taskId: Hex;
   /** One lease per provider, indexed by site. Each has the same number of workers, with consecutive ranks. */
   readonly leases: readonly NodeLeaseRef[];
@@ -117,12 +119,17 @@ export interface Run extends RunRef {
   /** Set if the run reuses a kept machine: see `rerun`. `spec` and `inputs` then describe this run, not the machine's first. */
   readonly round?: number | undefined;
   /**
-   * Set if the run started on a reused kept machine, even if it has moved since. Holds that lease's task id, the run's
-   * start time, and the extensions that the lease already had.
+   * Set if the run started on another run's machine, even if it has moved since. Holds that lease's task id, the run's
+   * start time, the extensions that the lease already had, and the run's job number, unless the machine was a kept one.
    */
   readonly rerun?:
-    | { readonly taskId: Hex; readonly at: number; readonly extendedSeconds: number }
+    | { readonly taskId: Hex; readonly at: number; readonly extendedSeconds: number; readonly job?: number }
     | undefined;
+  /**
+   * @internal Set if the node held the machine when the run ended, at the Unix time `at`. Once another job has taken it, that job
+   * pays from then on. If none does, the machine is released and this is removed.
+   */
+  readonly handOver?: { readonly at: number; readonly isTaken?: boolean } | undefined;
   /** The digest of `spec` as it was sent. Set if the secrets in the stored `spec` are concealed. */
   readonly specDigest?: Digest | undefined;
   /** The task's `budget`, or else the maximum that the user was shown, in token base units. */
@@ -131,6 +138,10 @@ export interface Run extends RunRef {
 
 /** A run reference, plus the fields of the local record if this machine has one. */
 export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
+
+/** Returns the task id of the lease on which a run began. */
+export const firstOrderOf = ({ taskId, rerun }: Pick<KnownRun, "taskId" | "rerun">): Hex =>
+  rerun?.job === undefined ? taskId : rerun.taskId;
 
 /** Tells whether this client ordered the run, and so has its full record. */
 export const isOwnRun = (run: KnownRun): run is Run => run.orders !== undefined;
@@ -164,8 +175,7 @@ export function locateWorker(
   const each = workersOfSite({ workers, providers: leases.length });
   const lease = leases[Math.floor(rank / each)];
   if (lease === undefined) throw new RangeError(`The run has no worker-${rank}.`);
-  const { taskId, index, node } = lease;
-  return { taskId, index, node, rank: rank % each };
+  return { ...jobRefOf(lease), node: lease.node, rank: rank % each };
 }
 
 /** Returns all leases that a site has had, the oldest first. */

@@ -3,7 +3,7 @@
  * script that starts from scratch instead of loading its checkpoint.
  */
 import type { AttemptTime, Reached, RunStatus } from "@dekuper/protocol";
-import { type KnownRun, type LeaseProgress, leaseHistoryAt, type OrderedLease } from "./run.ts";
+import { firstOrderOf, type KnownRun, type LeaseProgress, leaseHistoryAt, type OrderedLease } from "./run.ts";
 
 /** An attempt counts as starting from scratch if its first step is within this fraction of the steps already reached. */
 const FROM_SCRATCH_FRACTION = 1 / 10;
@@ -34,7 +34,7 @@ export function isEarlierSaveSuperseded(
   const { attempts, earlier } = status;
   if (earlier?.step !== undefined && attempts?.at(-1)?.steps)
     return detectProgressReset(run, site, status) === undefined;
-  return earlier?.attempt === 0 && run.leases[site]?.taskId === run.taskId;
+  return earlier?.attempt === 0 && run.leases[site]?.taskId === firstOrderOf(run);
 }
 
 /** An attempt that lasts this long has presumably loaded its save, even if its log has no steps. */

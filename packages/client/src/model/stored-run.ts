@@ -25,6 +25,7 @@ export interface StoredRun
     | "round"
     | "former"
     | "rerun"
+    | "handOver"
     | "specDigest"
   > {
   readonly leases: readonly (Omit<OrderedLease, "ratePerHour"> &
@@ -53,6 +54,7 @@ export const STORED_RUN_FORMAT: RecordFormat<StoredRun> = {
     round: "number?",
     former: "array?",
     rerun: "object?",
+    handOver: "object?",
     specDigest: "string?",
   },
 };

@@ -32,7 +32,7 @@ export async function earlierLogs(
 ): Promise<EarlierLog[]> {
   const logs: EarlierLog[] = [];
   const shape = { workers: totalWorkersOf(run), providers: run.leases.length };
-  for (const [at, { node, taskId, index, site, provider, isMoved }] of (run.former ?? []).entries()) {
+  for (const [at, { node, taskId, index, job, site, provider, isMoved }] of (run.former ?? []).entries()) {
     if (!isMoved) continue;
     try {
       for (const [place, rank] of ranksOfSite(shape, site).entries()) {
@@ -40,7 +40,7 @@ export async function earlierLogs(
         if (!existsSync(path)) {
           const until = timeoutSignal(DOWNLOAD_TIMEOUT_MS, signal);
           const pieces: Uint8Array[] = [];
-          const request = { taskId, index, rank: place, offset: 0, follow: false };
+          const request = { taskId, index, job, rank: place, offset: 0, follow: false };
           for await (const { bytes } of links.logs(node, request, until)) pieces.push(bytes);
           replaceFile(path, Buffer.concat(pieces));
         }

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { DekuperError, isDekuperError, type LeaseRef, type WorkerSession } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, jobRefOf, type LeaseRef, type WorkerSession } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { pause } from "../base/clock.ts";
 import type { PeerConnections } from "../transport/connections.ts";
@@ -123,10 +123,9 @@ class PortForwarder {
   /** Connects to the worker's port. Waits until that is possible. */
   private async join(signal: AbortSignal): Promise<WorkerSession> {
     const { links, node, lease, rank, port } = this.options;
-    const { taskId, index } = lease;
     for (;;) {
       try {
-        const session = await links.dial(node, { taskId, index, rank, port }, signal);
+        const session = await links.dial(node, { ...jobRefOf(lease), rank, port }, signal);
         this.tell("open");
         return session;
       } catch (error) {

@@ -4,14 +4,20 @@
  */
 
 import { hasSecretName, isSecret } from "@dekuper/project/secrets";
-import { isDekuperError, MAX_NOTE_BYTES, type RunNote, runNoteSchema, tryParseJson } from "@dekuper/protocol";
+import {
+  isDekuperError,
+  jobRefOf,
+  MAX_NOTE_BYTES,
+  type RunNote,
+  runNoteSchema,
+  tryParseJson,
+} from "@dekuper/protocol";
 import { base64 } from "@scure/base";
 import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
 import { fetchSpec } from "../data/fetch-spec.ts";
 import { mergeHolders } from "../model/exposure.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { NodeLeaseRef, Run } from "../model/run.ts";
-import { leaseAt } from "../model/run.ts";
+import { firstOrderOf, leaseAt, type NodeLeaseRef, type Run } from "../model/run.ts";
 import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
@@ -89,7 +95,7 @@ async function noteOf(
     ...settingsOf(run),
     ...(trial && { trial: trialOf(trial, run) }),
     ...(parent && { resumes: parent }),
-    ...(run.leases[site]?.taskId !== run.taskId && { first: run.taskId }),
+    ...(run.leases[site]?.taskId !== firstOrderOf(run) && { first: run.taskId }),
     ...(former.length > 0 && { former }),
   };
 }
@@ -166,9 +172,9 @@ export async function fetchNote(
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunNote | undefined> {
-  const { node, taskId, index } = lease;
+  const { node } = lease;
   try {
-    const { note } = await links.ask(node, "note", { taskId, index }, signal);
+    const { note } = await links.ask(node, "note", jobRefOf(lease), signal);
     if (note === undefined) return undefined;
     const text = bytesToString(await noteKeyOf(key, lease).open(base64.decode(note)));
     // Validate the note, because the holder of an allowance can put anything in it.

@@ -7,6 +7,7 @@ import { type KnownRun, leaseKey } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import type { HealthReporter } from "./health/health-reporter.ts";
+import { hasNextJob } from "./machines/held-machines.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { encryptNote } from "./note.ts";
 import { type Phase, type RunRecord, runOf, stopRequestOf } from "./record.ts";
@@ -14,9 +15,7 @@ import { copiesOf } from "./saved-work.ts";
 import { unassignSites } from "./steps/relocate.ts";
 import { dropSupersededCheckpoints } from "./superseded.ts";
 import { withVerdict } from "./verdicts.ts";
-
-/** How often a supervisor checks the record for changes made by other processes. */
-export const POLL_INTERVAL_MS = 1_000;
+import { POLL_INTERVAL_MS } from "./waiting.ts";
 
 /** Keeps a `RunWatch` in sync with a run's record, and forwards its events. Each byte of a log is forwarded only once. */
 export class RunObserver {
@@ -28,6 +27,7 @@ export class RunObserver {
   /** The offset up to which the current lease's log has been forwarded, by rank. */
   readonly #logEnds = new Map<number, number>();
   #phase: Phase | undefined;
+  #record: RunRecord | undefined;
   #saved: RunRecord["saved"];
   #hasDroppedResumed = false;
   /** True if this program knew of the run before it ended, and has not yet seen the providers report that end. */
@@ -75,6 +75,7 @@ export class RunObserver {
       });
     };
     const onEnd: RunWatchOptions["onEnd"] = async (end) => {
+      if (end.status?.handOver) return; // the lease goes on
       // A full disk must not hold up the run. The record's vacancies and the chain then stand in for the verdict.
       await account.update(this.#id, (now) => withVerdict(now, end, account.now())).catch(() => undefined);
     };
@@ -83,7 +84,9 @@ export class RunObserver {
     this.#saved = record.saved;
     this.#owesLog = false;
     this.#health.refresh(record);
-    const rights = { mayStop: record.run !== undefined, onStop, onEnd };
+    this.#record = record;
+    const hasNext = () => hasNextJob(account, this.#record ?? record);
+    const rights = { mayStop: record.run !== undefined, onStop, onEnd, hasNext };
     await this.#sync(record, signal, rights, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
       if (event.kind === "notice") this.#health.log(event.words);
@@ -134,7 +137,7 @@ export class RunObserver {
   async #sync(
     record: RunRecord,
     signal: AbortSignal,
-    rights: Pick<RunWatchOptions, "mayStop" | "onStop" | "onEnd">,
+    rights: Pick<RunWatchOptions, "mayStop" | "onStop" | "onEnd" | "hasNext">,
     isCopying: boolean,
     onWatched?: (event: RunEvent) => Promise<void>,
   ): Promise<void> {

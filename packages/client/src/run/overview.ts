@@ -1,14 +1,15 @@
 /**
  * Builds the overviews that lists of runs show, by joining orders on the chain with this machine's records.
  *
- * Orders and runs do not map one to one: a run that moves has several orders, and the runs on a kept machine share one. An
+ * Orders and runs do not map one to one: a run that moves has several orders, and the jobs or reruns on a machine share one. An
  * order without a record is shown as a run of its own. These functions are pure, and contact no provider.
  */
 
-import { HAND_OVER_SECONDS, MIN_SECONDS, worth } from "@dekuper/protocol";
+import { HAND_OVER_SECONDS, jobRefOf, MIN_SECONDS } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
+import { costUntil, shareOfOrder } from "../chain/job-costs.ts";
 import { mergeOrders, type NamedRun } from "../chain/list-runs.ts";
-import { costSoFarOf, maxOrderCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
+import { costSoFarOf, type RunState, type RunSummary } from "../chain/runs.ts";
 import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
 import type { QueuePlace } from "../lease/order/queue-ticket.ts";
 import type { Condition } from "../model/conditions.ts";
@@ -18,6 +19,7 @@ import { leaseKey } from "../model/run.ts";
 import { conditionsOf } from "./health/run-conditions.ts";
 import type { LockHolder } from "./host.ts";
 import { type LocalRun, localRunOf } from "./local-run.ts";
+import { isHoldingMachine, jobKeyOf, predecessorKeyOf } from "./machines/succession.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
 import { queuePlaceOf } from "./queue-place.ts";
 import {
@@ -117,6 +119,8 @@ interface OverviewSources {
   readonly supervisor?: LockHolder | undefined;
   /** Records to search for other runs on the same kept machine. */
   readonly others?: readonly RunRecord[];
+  /** True if another job has the run's machine, although the run's own record does not say so yet. */
+  readonly isTaken?: boolean | undefined;
   /** The order of the run's controller. */
   readonly controller?: RunSummary | undefined;
 }
@@ -137,6 +141,7 @@ export function overviewsOf(
   now: number,
 ): InternalOverview[] {
   const byMachine = Map.groupBy(records, (record) => runOf(record)?.taskId);
+  const taken = new Set(records.map(predecessorKeyOf));
   const byConsumer = Map.groupBy(records, ({ consumer }) => consumer);
   const wanted = new Set(records.map(({ controller }) => controller?.lease?.taskId));
   const controllers = new Map(
@@ -154,7 +159,8 @@ export function overviewsOf(
         supervisors.get(record.id),
         controllers.get(record.controller?.lease?.taskId ?? "0x"),
       ];
-      return overviewOf({ key, tasks: mined, record, supervisor, others, controller }, now);
+      const isTaken = isHoldingMachine(record) && taken.has(jobKeyOf(record));
+      return overviewOf({ key, tasks: mined, record, supervisor, others, isTaken, controller }, now);
     });
     const known = new Set(own.flatMap(ordersIn));
     const active = recorded.filter(({ isActive }) => isActive);
@@ -195,11 +201,16 @@ export const sanitizeName = (name: string): string => name.replaceAll(/[^a-z0-9-
 export function overviewOf(known: OverviewSources, now: number): InternalOverview {
   const { key, tasks, record, supervisor, others = [] } = known;
   const { run, round = 1, end, trial } = record ?? {};
-  const [first] = tasks;
+  const takenAt = run?.handOver?.isTaken || known.isTaken ? run?.handOver?.at : undefined;
+  const shares = tasks.map((task) =>
+    shareOfOrder(task, run ?? {}, task.taskId === run?.leases[0]?.taskId ? takenAt : undefined, now),
+  );
+  const [first, ...later] = shares.map(({ summary }) => summary);
+  const isJob = run?.rerun?.job !== undefined;
   const joined =
     first === undefined
       ? summaryBeforeOrder(record as RunRecord)
-      : mergeOrders([first, ...tasks.slice(1)], record && runOf(record));
+      : { ...mergeOrders([first, ...later], record && runOf(record)), ...(isJob && { taskId: run.taskId }) };
   let next: RunRecord | undefined;
   for (const other of others) {
     const isLater = run && other.run?.taskId === run.taskId && (other.round ?? 1) > round;
@@ -208,9 +219,8 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
   const startedAt = run?.rerun?.at ?? joined.orderedAt;
   const endedAt = next && (next.run?.rerun?.at ?? startedAt);
   const chain = next ? { ...joined, state: "completed" as const, endedAt, paid: 0n } : joined;
-  const before = run?.rerun ? costUntil(tasks, startedAt) : 0n;
-  const total =
-    endedAt === undefined ? sum(tasks.map((task) => costSoFarOf(task, now))) : costUntil(tasks, endedAt);
+  const before = run?.rerun && !isJob ? costUntil(tasks, startedAt) : 0n;
+  const total = endedAt === undefined ? sum(shares.map(({ cost }) => cost)) : costUntil(tasks, endedAt);
   const stoppedAt = record?.wishes.find(
     (request) => request.kind === "stop" && !isOpenRequest(request),
   )?.settledAt;
@@ -227,7 +237,7 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
   const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
   const queue = record && ORDERING_PHASES.includes(phase) ? queuePlaceOf(record) : undefined;
-  const billed = tasks.flatMap(({ leases }) =>
+  const billed = shares.flatMap(({ summary: { leases } }) =>
     leases.filter(({ state }) => state === "running").map(leaseKey),
   );
   return {
@@ -240,7 +250,7 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
     isActive: isPaid || isStopping || isAhead || ORDERING_PHASES.includes(phase),
     startedAt,
     cost: (total > before ? total - before : 0n) + (controller?.cost ?? 0n),
-    atMost: sum(tasks.map(maxOrderCostOf)),
+    atMost: sum(shares.map(({ atMost }) => atMost)),
     timeLimitAt: isPaid && end === undefined ? timeLimitOf(known) : undefined,
     extendedSeconds: extendedSecondsOf(known),
     end: end && { ...end, isFailure, label },
@@ -265,10 +275,9 @@ export function offlineOverviewOf(key: SpendingKey, record: RunRecord, now: numb
   if (run === undefined) return overview;
   const isActive = end === undefined && phase !== "ended";
   const state: RunState = isActive ? "running" : "completed";
-  const leases = run.leases.map(({ node, taskId, index }) => ({
-    node,
-    taskId,
-    index,
+  const leases = run.leases.map((lease) => ({
+    node: lease.node,
+    ...jobRefOf(lease),
     state,
     ratePerHour: 0n,
     paid: 0n,
@@ -336,17 +345,6 @@ function extendedSecondsOf({ record, tasks }: OverviewSources): number {
     const order = tasks.find(({ taskId }) => taskId === lease.taskId);
     return seconds + (order === undefined ? 0 : leaseExtensionSecondsOf(run ?? {}, lease, order));
   }, 0);
-}
-
-/** Returns the cost of these orders up to a Unix time. */
-export function costUntil(tasks: readonly RunSummary[], time: number): bigint {
-  return sum(
-    tasks.flatMap(({ orderedAt, leases }) =>
-      leases.map(({ ratePerHour, endedAt = time }) =>
-        worth(ratePerHour, orderedAt, Math.max(orderedAt, Math.min(time, endedAt))),
-      ),
-    ),
-  );
 }
 
 const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);

@@ -13,6 +13,7 @@ import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/pl
 import { hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import type { StoredError } from "../model/stored-error.ts";
+import { isHoldingMachine } from "./machines/succession.ts";
 import { hasRemoteController, needsNewerProtocol } from "./managed/control.ts";
 import {
   type ExtendRequest,
@@ -33,7 +34,7 @@ import { isAwaitingRun } from "./waiting.ts";
 
 /** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
 export type Step =
-  /** Sends the first order, or starts the run on a kept machine. */
+  /** Sends the first order, or starts the run on a kept or held machine. */
   | { readonly kind: "hire" }
   /** Finds out whether the pending order was mined, and stops the leases that the run no longer uses. */
   | { readonly kind: "settle" }
@@ -55,6 +56,8 @@ export type Step =
   | { readonly kind: "follow-lead" }
   /** Records how the run has ended. */
   | { readonly kind: "conclude" }
+  /** Passes the machine of a run that has ended to the next job, or releases it. */
+  | { readonly kind: "hand-over" }
   | { readonly kind: "deliver" }
   /** Calls the webhook, and deletes secrets and inputs. */
   | { readonly kind: "close" }
@@ -88,8 +91,10 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
   if (record.end !== undefined) {
     const { outcome, askUntil } = record.end;
     const isOwed = facts.canDeliver && (outcome ?? askUntil) !== undefined && !record.isDelivered;
+    const handOver = isHoldingMachine(record) ? whenDue(record, { kind: "hand-over" }, now) : undefined;
+    if (handOver !== undefined && handOver !== WAIT) return handOver;
     if (isOwed && !isGivenUp(record.retries.deliver)) return whenDue(record, { kind: "deliver" }, now);
-    return { kind: "close" };
+    return handOver ?? { kind: "close" };
   }
   if (facts.lead === "ended" && !stopRequestOf(record)) return { kind: "follow-lead" };
   // The lead's launch orders each role's minimum, and further replicas join a lead that runs.
@@ -107,10 +112,11 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
 
 /**
  * Tells whether whoever launched the run went away before any node had its key, and stayed away until the leases ended. Such a
- * launch is not paid for again by itself, unless a group or a controller counts on it.
+ * launch is not paid for again by itself, unless a group or a controller counts on it, or it was to start whenever it could.
  */
 function isDesertedLaunch(record: RunRecord, sites: readonly ObservedSite[]): boolean {
-  const isOwnAffair = record.controller === undefined && (!isReplica(record) || isLead(record));
+  const isOwnAffair =
+    record.controller === undefined && (isReplica(record) ? isLead(record) : !record.terms?.waits);
   const isUnseen = ({ status, wasLive }: ObservedSite): boolean => hasMissedKey(status) && !wasLive;
   return isOwnAffair && ordersIn(record).length === 1 && sites.every(isUnseen);
 }

@@ -1,7 +1,8 @@
 import { toCsv } from "@dekuper/protocol";
 import { formatDecimalAmount, formatIsoTime, type Token } from "../account/statement-text.ts";
+import { costUntil } from "../chain/job-costs.ts";
 import type { Period } from "../chain/statement.ts";
-import { costUntil, type RunOverview } from "./overview.ts";
+import type { RunOverview } from "./overview.ts";
 
 /** What a run has cost in a period, in token base units. `startedAt` is Unix time. */
 export type RunSpending = Pick<RunOverview, "id" | "name" | "consumer" | "startedAt" | "cost">;

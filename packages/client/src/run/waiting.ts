@@ -7,6 +7,9 @@ import type { SupervisorEvent } from "./events.ts";
 import { placeIn } from "./queue-place.ts";
 import { type RunRecord, unassignedSitesOf } from "./record.ts";
 
+/** How often a supervisor checks the record for changes made by other processes. */
+export const POLL_INTERVAL_MS = 1_000;
+
 /** The `reason` of the error with which a launch waits for the run in the task's `after`. */
 export const AWAITS_RUN = "awaits-run";
 

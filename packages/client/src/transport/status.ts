@@ -1,5 +1,4 @@
-import type { RunStatus } from "@dekuper/protocol";
-import { type DekuperError, isDekuperError } from "@dekuper/protocol";
+import { type DekuperError, isDekuperError, jobRefOf, type RunStatus } from "@dekuper/protocol";
 import { timeoutSignal } from "../base/clock.ts";
 import type { NodeLeaseRef } from "../model/run.ts";
 import type { PeerConnections } from "./connections.ts";
@@ -10,11 +9,11 @@ export const REQUEST_TIMEOUT_MS = 10_000;
 /** Requests a lease's status from its node, without retrying. */
 export function askStatus(
   links: Pick<PeerConnections, "ask">,
-  { node, taskId, index }: NodeLeaseRef,
+  lease: NodeLeaseRef,
   signal?: AbortSignal,
   answerMs = REQUEST_TIMEOUT_MS,
 ): Promise<RunStatus> {
-  return links.ask(node, "status", { taskId, index }, timeoutSignal(answerMs, signal));
+  return links.ask(lease.node, "status", jobRefOf(lease), timeoutSignal(answerMs, signal));
 }
 
 /** Tells whether a node has sent something that this client cannot read. */

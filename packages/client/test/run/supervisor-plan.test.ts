@@ -49,6 +49,7 @@ describe("a supervisor's plan", () => {
       [stepOf(aRecord({}), false), stepOf(aRecord({}), true), stepOf(replaced, false)],
       ["conclude", "vacate", "vacate"],
     );
+    equal(stepOf(aRecord({ terms: { waits: true } }), false), "vacate");
   });
 
   it("asks a silent provider for a result that the chain has, for a limited time", () => {

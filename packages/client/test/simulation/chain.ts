@@ -1,4 +1,12 @@
-import { costOf, type Extension, MIN_SECONDS, type Order, type Quote, worth } from "@dekuper/protocol";
+import {
+  costOf,
+  type Extension,
+  leaseResultDigest,
+  MIN_SECONDS,
+  type Order,
+  type Quote,
+  worth,
+} from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
 import { endedLeaseFields, openLeaseFields, type RunSummary, summarizeLeases } from "../../src/chain/runs.ts";
 import type { Program } from "./program.ts";
@@ -16,6 +24,8 @@ export interface Lease {
   extendedSeconds: number;
   stage: "running" | "stopped" | "over";
   result?: Hex;
+  /** The digests of the results that its last transaction lists. */
+  results?: readonly Hex[];
 }
 
 /** A transaction. `objection` names the contract's error, if it would revert now. */
@@ -202,10 +212,12 @@ export class Chain {
   }
 
   /** A node's last transaction. */
-  complete(lease: Lease, result: Hex = zeroHash): void {
+  complete(lease: Lease, results: readonly Hex[] = []): void {
+    const [first, ...later] = results;
+    const result = first === undefined ? zeroHash : leaseResultDigest([first, ...later]);
     const least = result === zeroHash && lease.stage === "running" ? 0 : lease.orderedAt + MIN_SECONDS;
     lease.endsAt = Math.min(lease.endsAt, Math.max(this.#world.now, least));
-    [lease.stage, lease.result] = ["over", result];
+    [lease.stage, lease.result, lease.results] = ["over", result, results];
     this.#world.note(`the chain completes lease ${short(lease.taskId)}`);
   }
 

@@ -1,12 +1,13 @@
 import {
   DekuperError,
   type Digest,
+  type JobRef,
   PROTOCOL,
   protocolMismatch,
   type RequestOf,
   type TreePart,
 } from "@dekuper/protocol";
-import type { Address, Hex } from "viem";
+import type { Address } from "viem";
 import type { PeerConnections } from "../../src/transport/connections.ts";
 import { withTrustGate } from "../../src/transport/trust-gate.ts";
 import type { Program } from "./program.ts";
@@ -109,11 +110,11 @@ export function linksOf(
       };
     },
     /** Commands print nothing. A log ends with its command. */
-    logs: (node: Address, { taskId }: { readonly taskId: Hex }) => ({
+    logs: (node: Address, job: JobRef) => ({
       [Symbol.asyncIterator]: () => ({
         next: async () => {
           trust.onRequest(at(node), "logs");
-          await program.resume(at(node).endOf(taskId));
+          await program.resume(at(node).endOf(job));
           return { done: true };
         },
       }),

@@ -1,6 +1,7 @@
 /** `node main.ts REQUEST` plays histories until one fails, and prints a `Report`. Both are JSON. */
 
 import { injectCheapCryptography, injectModelledAllowances } from "./inject.ts";
+import { JOB_FAULTS } from "./jobs/faults.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
 import { withPatches } from "./patches.ts";
@@ -15,6 +16,7 @@ export interface Request {
   readonly isManaged?: boolean;
   readonly isSweep?: boolean;
   readonly hasRoles?: boolean;
+  readonly sharesMachines?: boolean;
   /** Stops before `last` once this seed is played and these goals are reached. */
   readonly enough?: { readonly seed: number; readonly goals: readonly string[] };
 }
@@ -35,14 +37,16 @@ const {
   isManaged,
   isSweep,
   hasRoles,
+  sharesMachines,
   enough,
 }: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
-  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? []].flat(),
+  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? JOB_FAULTS[fault] ?? []].flat(),
   async () => {
     await injectCheapCryptography(isManaged === true);
     if (isSweep) return import("./sweeps/history.ts");
     if (hasRoles) return import("./roles/history.ts");
+    if (sharesMachines) return import("./jobs/history.ts");
     if (!isManaged) return import("./history.ts");
     await injectModelledAllowances();
     return import("./managed/history.ts");

@@ -112,6 +112,7 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
         if (lease === undefined) throw new DekuperError("NOT_FOUND", `There is no task ${taskId}.`);
         return chain.summaryOf(lease);
       }),
+    resultsOf: ({ taskId }) => read(() => chain.leases.get(taskId)?.results),
     runs: (of) =>
       read(() =>
         [...chain.leases.values()]

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { GOALS, missed } from "./goals.ts";
+import { JOB_FAULTS } from "./jobs/faults.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { BATCH, play, playAll, requireKept } from "./play.ts";
 import { SWEEP_FAULTS } from "./sweeps/faults.ts";
@@ -22,6 +23,15 @@ it("sweeps pay for no trial twice in 200 histories", async () => {
 for (const fault of Object.keys(SWEEP_FAULTS))
   it(`sweeps break a promise when ${fault}`, async () => {
     assert.ok((await play({ first: 1, last: 200, fault, isSweep: true })).violation);
+  });
+
+it("shared machines lose, mix and repeat no job in 500 histories", async () => {
+  requireKept(await play({ first: 1, last: 500, sharesMachines: true }), false, "jobs");
+});
+
+for (const fault of Object.keys(JOB_FAULTS))
+  it(`shared machines break a promise when ${fault}`, async () => {
+    assert.ok((await play({ first: 1, last: 500, fault, sharesMachines: true })).violation);
   });
 
 describe("managed runs in a simulation", () => {

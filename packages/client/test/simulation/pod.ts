@@ -2,6 +2,7 @@ import {
   type BundleInfo,
   type Digest,
   type EndReason,
+  HOLD_SECONDS,
   type Member,
   type Outcome,
   type RequestOf,
@@ -19,6 +20,9 @@ import { short, type World } from "./world.ts";
 
 /** How long a hired node waits for its pods, for the key, and for the key after its consumer has promised it. In seconds. */
 const [START_SECONDS, KEY_SECONDS, PROMISE_SECONDS] = [600, 45, 20];
+
+/** How long a node believes that its consumer has another job, in seconds. */
+const NEXT_JOB_SECONDS = 20;
 
 /** A command that is stopped before this step has written no file. */
 export const FILE_STEP = 10;
@@ -83,13 +87,18 @@ export function openTask(parts: Parts, { key: seed, salt, spec }: HandOver): Pic
 
 /**
  * A model of one lease at its node, after `oracle/src/leases/plan`. Its command takes one step a second until it has `STEPS`. It saves
- * every `SAVES` steps, and after its first save also when it is told to end.
+ * every `SAVES` steps, and after its first save also when it is told to end. Each further job of the lease is another `Pod`.
  */
 export class Pod {
   readonly taskId: Hex;
   readonly consumer: Address;
   readonly site: Site;
+  /** The jobs that the lease has run before this one. */
+  readonly earlier: readonly Pod[];
   round: Round | undefined;
+  /** When its consumer last said that it has another job, and since when the machine is held for it. Both in Unix time. */
+  wantedAt = 0;
+  handOver: RunStatus["handOver"];
   left: RunStatus["left"];
   keepsUntil: number | undefined;
   pause: { readonly until: number; readonly isFinal: boolean } | undefined;
@@ -101,10 +110,16 @@ export class Pod {
   listener: ((request: string) => Promise<string>) | undefined;
   /** When its consumer last said that the key is coming, Unix time. */
   keyPromisedAt = 0;
+  /** The digests of the results of all its rounds. */
+  readonly #results: Digest[] = [];
   #at = 0;
 
-  constructor(site: Site, taskId: Hex, consumer: Address) {
-    [this.site, this.taskId, this.consumer] = [site, taskId, consumer];
+  constructor(site: Site, taskId: Hex, consumer: Address, earlier: readonly Pod[] = []) {
+    [this.site, this.taskId, this.consumer, this.earlier] = [site, taskId, consumer, earlier];
+  }
+
+  get job(): number {
+    return this.earlier.length + 1;
   }
 
   get lease(): Lease | undefined {
@@ -126,7 +141,7 @@ export class Pod {
     const { inputs = zeroHash, checkpoint } = handOver;
     const { key, spec } = openTask(parts, handOver);
     const saved = checkpoint && parts.readBundle<Saved>(key, checkpoint);
-    const number = (this.round?.number ?? 0) + 1;
+    const number = (this.round?.number ?? this.earlier.length) + 1;
     const { world } = this.site;
     if (number === 1 && world.now > (this.lease?.orderedAt ?? world.now) + KEY_SECONDS + PROMISE_SECONDS)
       world.reached.add("key after a slow chain");
@@ -161,8 +176,14 @@ export class Pod {
     if (this.round && this.lease && !this.isOver) this.#end(this.round, this.lease, "Success");
   }
 
-  leave(reason: string): void {
+  /** Stops waiting for another run. */
+  release(): void {
     this.keepsUntil = undefined;
+    if (!this.handOver?.isTaken) this.handOver = undefined;
+  }
+
+  leave(reason: string): void {
+    this.release();
     if (this.isOver) return;
     this.left = { reason };
     this.site.world.reached.add(`left for ${reason}`);
@@ -173,12 +194,15 @@ export class Pod {
   advance(mayClaim: boolean): void {
     const { lease, round, site } = this;
     const { now } = site.world;
-    if (lease === undefined || lease.stage === "over") return;
+    if (lease === undefined || lease.stage === "over" || this.handOver?.isTaken) return;
     const isDrained = now >= (site.drainAt ?? Number.POSITIVE_INFINITY);
     if (this.isOver) {
-      if (isDrained || now >= Math.min(this.keepsUntil ?? 0, lease.endsAt)) this.keepsUntil = undefined;
-      if (this.keepsUntil === undefined && mayClaim)
-        site.chain.complete(lease, round?.result && resultDigest(round.result.statement));
+      if (isDrained || now >= Math.min(this.keepsUntil ?? 0, lease.endsAt)) this.release();
+      if (this.keepsUntil !== undefined || !mayClaim) return;
+      site.chain.complete(
+        lease,
+        [...this.earlier, this].flatMap((job) => job.#results),
+      );
       return;
     }
     if (isDrained) this.stopped ??= { why: { reason: "drained", by: "node" } };
@@ -195,7 +219,7 @@ export class Pod {
   }
 
   status(): RunStatus {
-    const { round, lease, isOver, left, keepsUntil, pause, site } = this;
+    const { round, lease, isOver, left, keepsUntil, handOver, pause, site } = this;
     const isStarted = round?.startedAt !== undefined;
     return {
       phase: isOver ? "over" : isStarted ? "running" : round && lease ? "starting" : "waiting",
@@ -206,12 +230,12 @@ export class Pod {
       drainAt: isOver ? undefined : site.drainAt,
       checkpoint: round?.checkpoint,
       result: round?.result,
-      round: round !== undefined && round.number > 1 ? round.number : undefined,
+      ...(this.job > 1 ? { job: this.job } : round && round.number > 1 && { round: round.number }),
       attempts: round?.startedAt === undefined ? undefined : [{ attempt: 1, from: round.startedAt }],
       pause: pause && !isOver ? { isSaved: true } : undefined,
       ...(this.stopped?.why && { ended: this.stopped.why }),
       left,
-      keepsUntil,
+      ...(handOver ? { handOver } : { keepsUntil }),
     };
   }
 
@@ -259,10 +283,19 @@ export class Pod {
       ...{ image: zeroHash, spec: specDigest(spec), inputs, delivery },
     };
     round.result = { statement, signature: address, deliveryBytes: 1_000 };
-    if (spec.keep !== undefined && this.stopped === undefined)
-      this.keepsUntil = Math.min(world.now + spec.keep, lease.endsAt);
+    this.#results.push(resultDigest(statement));
+    if (this.stopped === undefined) this.#waitForRun(round, lease);
     this.#note(`ends at step ${step}: ${outcome} ${this.stopped?.why?.reason ?? ""}`);
     observer.onEnded(this, outcome);
+  }
+
+  #waitForRun({ spec, number }: Round, { endsAt }: Lease): void {
+    const { now } = this.site.world;
+    if (spec.keep !== undefined) this.keepsUntil = Math.min(now + spec.keep, endsAt);
+    else if (number === this.job && now < this.wantedAt + NEXT_JOB_SECONDS) {
+      this.keepsUntil = now + HOLD_SECONDS;
+      this.handOver = { at: now, endsAt, isTaken: false };
+    }
   }
 
   #note(words: string): void {

@@ -1,6 +1,7 @@
 import {
   type AnswerOf,
   DekuperError,
+  type JobRef,
   type NodeOffer,
   PROTOCOL,
   QUOTE_SECONDS,
@@ -31,6 +32,7 @@ export class Provider implements Site {
   readonly name: string;
   readonly listing: MarketNode;
   readonly parts = new Parts();
+  /** The newest job of each lease. */
   readonly pods = new Map<Hex, Pod>();
   /** `away`: it does not answer, but its pods work. `lost`: they are gone too. */
   state: "up" | "away" | "lost" = "up";
@@ -44,9 +46,11 @@ export class Provider implements Site {
   isBusy = false;
   /** True while it answers a request to stop, and keeps working and billing. */
   ignoresStops = false;
+  /** True while a colleague waits, so that no machine takes another job. */
+  isReserved = false;
   readonly #ratePerHour: bigint;
   readonly #idleLeases = new IdleLeases(this);
-  readonly #followers = new Map<() => void, Hex>();
+  readonly #followers = new Map<() => void, JobRef>();
 
   constructor(around: Pick<Site, "world" | "chain" | "observer">, number: number, ratePerHour: bigint) {
     [this.world, this.chain, this.observer] = [around.world, around.chain, around.observer];
@@ -66,7 +70,7 @@ export class Provider implements Site {
 
   preempt(): void {
     for (const pod of this.pods.values()) {
-      if (pod.isOver) pod.keepsUntil = undefined;
+      if (pod.isOver) pod.release();
       else if (pod.lease !== undefined) pod.stopped ??= { why: { reason: "preempted", by: "node" } };
     }
   }
@@ -76,16 +80,16 @@ export class Provider implements Site {
     if (this.state !== "lost") for (const pod of this.pods.values()) pod.advance(this.state === "up");
     this.#idleLeases.check();
     if (this.state !== "up") return;
-    for (const [end, taskId] of this.#followers) {
-      if (this.pods.get(taskId)?.isOver === false) continue;
+    for (const [end, job] of this.#followers) {
+      if (this.#nearest(job)?.isOver === false) continue;
       this.#followers.delete(end);
       end();
     }
   }
 
-  /** Waits until a lease's command has ended. */
-  endOf(taskId: Hex): Promise<void> {
-    return new Promise((end) => this.#followers.set(end, taskId));
+  /** Waits until a job's command has ended. */
+  endOf(job: JobRef): Promise<void> {
+    return new Promise((end) => this.#followers.set(end, job));
   }
 
   offer(): AnswerOf<"offer"> {
@@ -108,6 +112,7 @@ export class Provider implements Site {
     const pod = this.#find(request, consumer);
     pod.members = request.members ?? pod.members;
     if (pod.round === undefined && !pod.isOver) pod.take(request);
+    this.#noteNextJob(pod, request);
     return pod.status();
   }
 
@@ -118,7 +123,10 @@ export class Provider implements Site {
 
   status(request: RequestOf<"status">, consumer: Address): RunStatus {
     const pod = this.#find(request, consumer);
+    if (pod.job < (request.job ?? 1))
+      return { phase: "over", attempt: 0, workers: [], left: { reason: "not-kept" } };
     if (request.awaitsOrder) pod.keyPromisedAt = this.world.now;
+    this.#noteNextJob(pod, request);
     return pod.status();
   }
 
@@ -139,10 +147,11 @@ export class Provider implements Site {
   }
 
   stop(request: RequestOf<"stop">, consumer: Address): RunStatus {
-    const pod = this.#find(request, consumer);
-    if (pod.isOver) pod.keepsUntil = undefined;
+    const job = request.job ?? this.pods.get(request.taskId)?.job;
+    const pod = this.#find({ ...request, job }, consumer);
+    if (pod.isOver) pod.release();
     else if (!this.ignoresStops) pod.stopped ??= { why: request.why };
-    return pod.status();
+    return this.status({ ...request, job }, consumer);
   }
 
   pause(request: RequestOf<"pause">, consumer: Address): RunStatus {
@@ -152,7 +161,7 @@ export class Provider implements Site {
   }
 
   extend(request: RequestOf<"extend">, consumer: Address): AnswerOf<"extend"> {
-    const pod = this.#find(request, consumer);
+    const pod = this.#find({ ...request, job: this.pods.get(request.taskId)?.job }, consumer);
     if ((pod.isOver || pod.stopped) && pod.keepsUntil === undefined)
       return { refused: { reason: "not-running" } };
     if (this.drainAt !== undefined) return { refused: { reason: "draining" } };
@@ -166,11 +175,22 @@ export class Provider implements Site {
     if (round && round.number > 1 && specDigest(round.spec) === request.specDigest) return pod.status();
     if (!round || !lease || this.world.now >= keepsUntil || request.round !== round.number + 1)
       return { refused: { reason: "not-kept" } };
+    if (request.job !== (pod.handOver && request.round)) return { refused: { reason: "not-kept" } };
     if (this.drainAt !== undefined) return { refused: { reason: "draining" } };
+    if (pod.handOver && this.isReserved) return { refused: { reason: "reserved" } };
+    if (request.sealedSpec) this.parts.set(request.spec, Buffer.from(request.sealedSpec, "base64"));
     const { duration } = openTask(this.parts, request).spec;
     if (lease.endsAt - this.world.now - LAST_SECONDS < duration) return { refused: { reason: "too-short" } };
-    pod.take(request);
-    return pod.status();
+    if (pod.handOver === undefined) {
+      pod.take(request);
+      return pod.status();
+    }
+    const next = new Pod(this, pod.taskId, consumer, [...pod.earlier, pod]);
+    next.take(request);
+    [pod.keepsUntil, pod.handOver] = [undefined, { ...pod.handOver, isTaken: true }];
+    this.pods.set(pod.taskId, next);
+    this.#noteNextJob(next, request);
+    return next.status();
   }
 
   protected taskIdOf({ order }: RequestOf<"prepare">, consumer: Address): Hex {
@@ -182,8 +202,18 @@ export class Provider implements Site {
     return this.isBusy ? { refused: { reason: "busy" } } : undefined;
   }
 
-  #find({ taskId }: { readonly taskId: Hex }, consumer: Address): Pod {
-    const pod = this.pods.get(taskId);
+  #noteNextJob(pod: Pod, { hasNext }: Pick<RequestOf<"status">, "hasNext">): void {
+    if (hasNext !== undefined) pod.wantedAt = hasNext ? this.world.now : 0;
+  }
+
+  /** Returns a job, or the lease's newest if it has never got that one. */
+  #nearest({ taskId, job = 1 }: JobRef): Pod | undefined {
+    const newest = this.pods.get(taskId);
+    return newest?.earlier[job - 1] ?? newest;
+  }
+
+  #find(job: JobRef, consumer: Address): Pod {
+    const pod = this.#nearest(job);
     if (pod?.consumer !== consumer)
       throw new DekuperError("NOT_FOUND", "This node has no such lease.", { details: { from: "node" } });
     pod.advance(false);

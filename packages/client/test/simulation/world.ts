@@ -15,6 +15,8 @@ export type Invariant =
   | "the result arrives once"
   | "nothing is acknowledged before it is here"
   | "a sweep has each trial once"
+  | "no job is lost or mixed"
+  | "the jobs' costs add up"
   | "a group starts whole"
   | "a group stays whole"
   | "a group has one bill"

@@ -3,7 +3,7 @@
  * the outputs, so that a consumer can verify every downloaded byte against the chain.
  */
 
-import { type Address, type Hex, recoverTypedDataAddress } from "viem";
+import { type Address, concat, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
 import { canonicalJson } from "../base/canonical-json.ts";
 import { count, hex32, passthroughObject, unixSeconds } from "../base/codecs.ts";
@@ -29,7 +29,7 @@ export type KnownOutcome = (typeof outcomes)[number];
 export type Outcome = KnownOutcome | (string & {});
 
 /**
- * A node's statement about a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve
+ * A node's statement about a finished run. The lease's `result` on the chain commits to its digest, so parsing must preserve
  * unknown fields and outcomes.
  */
 export const resultStatementSchema = passthroughObject({
@@ -44,7 +44,7 @@ export const resultStatementSchema = passthroughObject({
   endedAt: unixSeconds,
   /** sha-256 of the image's manifest, as the cluster resolved it. */
   image: hex32,
-  /** The order's `specDigest`. */
+  /** The digest of the run's spec. For a lease's first run, it is the order's `specDigest`. */
   spec: hex32,
   /** The root hash of the Merkle tree of input files, or zero if there were no inputs. */
   inputs: hex32,
@@ -77,9 +77,34 @@ export function resultTypedData(domain: SigningDomain, statement: ResultStatemen
   } as const;
 }
 
-/** The digest that the chain stores: the sha-256 of the statement's canonical JSON. */
+/** Returns a result's digest: the sha-256 of the statement's canonical JSON. */
 export function resultDigest(statement: ResultStatement): Digest {
   return digestOf(canonicalJson(statement));
+}
+
+/** The most jobs or reruns of one lease. Its last transaction lists a digest for each. */
+export const MAX_JOBS = 1_000;
+
+/** The digest that the chain stores for a lease with these results, given as their `resultDigest`s in order. */
+export function leaseResultDigest([first, ...later]: readonly [Digest, ...Digest[]]): Digest {
+  return later.length === 0 ? first : digestOf(canonicalJson({ results: [first, ...later] }));
+}
+
+/**
+ * Returns the bytes that a node appends to its call of `complete`, where the contract ignores them. Anybody can then read
+ * from the chain which results a lease's digest stands for.
+ */
+export const encodeResultList = (results: readonly Digest[]): Hex =>
+  concat(results.length > 1 ? results : []);
+
+/** The length of a call of `complete` in hex: `0x`, the selector and three words. */
+const COMPLETE_CALL_LENGTH = 2 + 8 + 3 * 64;
+
+/** Returns the results that the input of a `complete` transaction lists, if they are the ones that `digest` stands for. */
+export function decodeResultList(input: Hex, digest: Digest): readonly Digest[] | undefined {
+  const words = input.slice(COMPLETE_CALL_LENGTH).match(/.{64}/g) ?? [];
+  const [first, ...later] = words.map((word): Digest => `0x${word}`);
+  return first && leaseResultDigest([first, ...later]) === digest ? [first, ...later] : undefined;
 }
 
 /** Returns the node that signed a statement, or undefined if the signature is malformed. */

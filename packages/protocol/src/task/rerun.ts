@@ -1,6 +1,9 @@
 import { canonicalJson } from "../base/canonical-json.ts";
 import { isInherited, type TaskSpec } from "./spec.ts";
 
+/** How long a node holds a machine for the next job, in seconds. That is enough for an extension to be mined. */
+export const HOLD_SECONDS = 30;
+
 /** The settings that are fixed when a pod is created, keyed by task file field. */
 const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   image: ({ image }) => image,

@@ -13,6 +13,7 @@ import { extensionSchema } from "../chain/extension.ts";
 import { interruptibleSchema } from "../chain/offer.ts";
 import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
+import { MAX_JOBS } from "../chain/result.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { destinationSchema, destinationsSchema, MAX_DESTINATIONS } from "../task/destinations.ts";
 import { encryptedNoteSchema } from "../task/note.ts";
@@ -26,6 +27,7 @@ import { ownerChannels } from "./owner.ts";
 import { queueChannels } from "./queue.ts";
 import {
   endReasonSchema,
+  jobRefSchema,
   leaseRefSchema,
   nonNegativeIntSchema,
   refusalSchema,
@@ -47,7 +49,7 @@ export const MAX_ASKED_CHUNKS = 1024;
 export const MAX_SECRETS = 256;
 
 /** Identifies one worker of a lease. `rank` starts at 0 at each provider. */
-const workerRefSchema = z.object({ ...leaseRefSchema.shape, rank: count(MAX_WORKERS - 1) });
+const workerRefSchema = z.object({ ...jobRefSchema.shape, rank: count(MAX_WORKERS - 1) });
 
 const refusedResponseSchema = z.object({ refused: refusalSchema });
 
@@ -62,9 +64,16 @@ const onlineNodesSchema = z.array(address).max(MAX_ALIVE).optional();
  */
 const preferredStorageSchema = count(2 ** 30).optional();
 
+/** True if another job is waiting for this one's machine, which the node then holds for `HOLD_SECONDS` after the result. */
+const hasNextSchema = z.boolean().optional();
+
+/** The largest encrypted spec that a `rerun` request can carry, in bytes. */
+export const MAX_INLINE_SPEC_BYTES = 64 * 1024;
+
 /** What a node needs to start a task's command. */
 const startRequestFields = {
-  ...leaseRefSchema.shape,
+  ...jobRefSchema.shape,
+  hasNext: hasNextSchema,
   /** The task key's seed, 32 secret bytes. */
   key: hex32,
   /** The spec's salt. */
@@ -251,8 +260,9 @@ export const channels = {
     answer: z.object({}),
   },
   /**
-   * Starts another task in a lease's warm pods, without a new order (see `rerunProblem`). It replaces the lease's log and
-   * result. The request is idempotent.
+   * Starts another task in a lease's warm pods, without a new order (see `rerunProblem`). With `job`, which equals `round`,
+   * it starts in clean pods on a held machine, and the jobs before it remain available. Without, it takes over a kept
+   * machine with its files, and replaces the lease's log and result. The request is idempotent.
    */
   rerun: {
     caller: "consumer",
@@ -260,8 +270,13 @@ export const channels = {
     request: z.object({
       ...startRequestFields,
       /** The new run's number on this lease, which must be the current `round` plus one. */
-      round: count(2 ** 32).min(2),
+      round: count(MAX_JOBS).min(2),
       specDigest: hex32,
+      /** The encrypted spec, in base64, which then needs no upload. */
+      sealedSpec: z
+        .base64()
+        .max(2 * MAX_INLINE_SPEC_BYTES)
+        .optional(),
       /** True if the setup must run again although it has succeeded in these pods. */
       setsUp: z.boolean(),
     }),
@@ -271,7 +286,10 @@ export const channels = {
   status: {
     caller: "consumer",
     request: z.object({
-      ...leaseRefSchema.shape,
+      ...jobRefSchema.shape,
+      hasNext: hasNextSchema,
+      /** True if the caller has seen the logs end. The node then waits briefly for the result before it answers. */
+      awaitsResult: z.boolean().optional(),
       /** True if the caller will send the task's key as soon as its RPC shows the order, so that the node keeps waiting. */
       awaitsOrder: z.boolean().optional(),
     }),
@@ -281,23 +299,26 @@ export const channels = {
    * Lists the digests of a lease's encrypted specs, which the node retains as long as the result. Reused warm pods have
    * several.
    */
-  spec: { caller: "consumer", request: leaseRefSchema, answer: z.object({ digests: z.array(hex32) }) },
+  spec: { caller: "consumer", request: jobRefSchema, answer: z.object({ digests: z.array(hex32) }) },
   /** Resolves a public image's tag to a digest, for browsers, which cannot query registries directly. */
   resolve: {
     caller: "anybody",
     request: z.object({ image: z.string().max(440) }),
     answer: z.union([z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) }), refusedResponseSchema]),
   },
-  /** Ends a run: the node sends SIGTERM to the command, then copies the last output. */
+  /**
+   * Ends a run: the node sends SIGTERM to the command, then copies the last output. If the run is over, it releases the machine,
+   * unless another job has taken it. Without `job`, it ends whichever job the lease runs.
+   */
   stop: {
     caller: "consumer",
-    request: z.object({ ...leaseRefSchema.shape, why: endReasonSchema.optional() }),
+    request: z.object({ ...jobRefSchema.shape, why: endReasonSchema.optional() }),
     answer: runStatusSchema,
   },
   /** Asks the node to sign an extension of a running lease. `endsAt` is the new deadline, as Unix time. */
   extend: {
     caller: "consumer",
-    request: z.object({ ...leaseRefSchema.shape, endsAt: unixSeconds }),
+    request: z.object({ ...jobRefSchema.shape, endsAt: unixSeconds }),
     answer: z.union([z.object({ extension: extensionSchema }), refusedResponseSchema]),
   },
   /** Asks a node how many bytes it would relay for the caller now. */
@@ -309,7 +330,7 @@ export const channels = {
    */
   kept: {
     caller: "consumer",
-    request: z.object({ ...leaseRefSchema.shape, checkpoint: hex32 }),
+    request: z.object({ ...jobRefSchema.shape, checkpoint: hex32 }),
     answer: z.object({}),
   },
   /**

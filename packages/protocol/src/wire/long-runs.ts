@@ -3,7 +3,13 @@ import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { MAX_LINK_BYTES } from "../task/remote-inputs.ts";
 import { bucketGrantSchema, bucketUrlSchema, MAX_BUCKET_SLOTS } from "./bucket.ts";
-import { leaseRefSchema, nonNegativeIntSchema, runStatusSchema, targetRankSchema } from "./run-status.ts";
+import {
+  jobRefSchema,
+  leaseRefSchema,
+  nonNegativeIntSchema,
+  runStatusSchema,
+  targetRankSchema,
+} from "./run-status.ts";
 
 /** Longest time for which one request pauses a run, in seconds. */
 export const MAX_PAUSE_SECONDS = 600;
@@ -29,7 +35,7 @@ export const failoverChannels = {
   pause: {
     caller: "consumer",
     request: z.object({
-      ...leaseRefSchema.shape,
+      ...jobRefSchema.shape,
       seconds: count(MAX_PAUSE_SECONDS),
       isFinal: z.boolean().optional(),
     }),
@@ -42,7 +48,7 @@ export const failoverChannels = {
    */
   saving: {
     caller: "consumer",
-    request: z.object({ ...leaseRefSchema.shape, offset: nonNegativeIntSchema }),
+    request: z.object({ ...jobRefSchema.shape, offset: nonNegativeIntSchema }),
     answer: z.object({
       parts: z
         .array(z.object({ name: hex32, tree: hex32, rank: targetRankSchema.unwrap() }))

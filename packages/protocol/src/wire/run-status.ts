@@ -7,7 +7,7 @@ import { z } from "zod";
 import { address, count, hex32, hexBytes, openEnum, printable, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
-import { resultStatementSchema } from "../chain/result.ts";
+import { MAX_JOBS, resultStatementSchema } from "../chain/result.ts";
 import { gpuThrottlingSchema, MAX_THROTTLING_REPORTS } from "./gpu-throttling.ts";
 import { siteLinkSchema } from "./sites.ts";
 
@@ -18,6 +18,13 @@ export const leaseRefSchema = z.object({
   index: count(MAX_LEASES - 1),
 });
 export type LeaseRef = z.output<typeof leaseRefSchema>;
+
+/** Identifies one of the jobs that a lease runs in turn. The first, which the order names, has no number. */
+export const jobRefSchema = leaseRefSchema.extend({ job: count(MAX_JOBS).min(1).optional() });
+export type JobRef = z.output<typeof jobRefSchema>;
+
+/** Returns only the fields that name a job to its node. */
+export const jobRefOf = ({ taskId, index, job }: JobRef): JobRef => ({ taskId, index, ...(job && { job }) });
 
 /** The rank of the only worker in a lease that needs a chunk before starting. If unset, all workers need it. */
 export const targetRankSchema = count(MAX_WORKERS - 1).optional();
@@ -230,8 +237,15 @@ export const runStatusSchema = z.object({
   round: count(2 ** 32)
     .min(2)
     .optional(),
+  /** The job's number, if the lease has had several. */
+  job: jobRefSchema.shape.job,
   /** The Unix time until which the node keeps the pods warm after the result, and bills for them. See the spec's `keep`. */
   keepsUntil: unixSeconds.optional(),
+  /**
+   * Set if the node has held the machine for another job when this one ended, and has not released it since. `at` is the time
+   * from which that job pays, and `endsAt` the lease's end, both by the chain's clock.
+   */
+  handOver: z.object({ at: unixSeconds, endsAt: unixSeconds, isTaken: z.boolean() }).optional(),
   /**
    * The state of a requested pause. `isSaved` means that `checkpoint` and `output` hold the commands' final files.
    * `wasKilled` means that the commands outlasted their grace period.

@@ -15,9 +15,8 @@ export const RECEIPT_DISCLAIMER =
 
 export const CHAIN_RECORD_MESSAGES: Readonly<Record<ChainRecord, string>> = {
   recorded: "recorded on the chain",
-  pending: "signed only: the lease is still open, as on a kept machine",
-  other:
-    "signed only: the chain records another result of this lease, as after a later run on a kept machine",
+  pending: "signed only: the lease is still open, as while its machine runs further jobs",
+  other: "signed only: the chain shows only other results of this lease",
   none: "signed only: the lease ended without a result on the chain",
 };
 

@@ -22,9 +22,9 @@ const PARALLEL_CALLS = 4;
 
 /**
  * What the chain says of a signed result.
- * - `recorded`: it has this result's digest
- * - `pending`: the lease is still open, as on a kept machine
- * - `other`: the lease ended with another result, as after a later run on a kept machine
+ * - `recorded`: the lease's digest commits to this result
+ * - `pending`: the lease is still open, as while its machine runs further jobs
+ * - `other`: the lease ended with other results, or the RPC does not serve the transaction that lists them
  * - `none`: the lease ended without a result
  */
 export type ChainRecord = "recorded" | "pending" | "other" | "none";
@@ -63,7 +63,7 @@ export interface Verification extends FileComparison {
   readonly absentProviders: number;
 }
 
-type ChainReader = Pick<Market, "network" | "run" | "node">;
+type ChainReader = Pick<Market, "network" | "run" | "node" | "resultsOf">;
 
 /** Throws `RECEIPT_INVALID` for a forged receipt, and `NETWORK_MISMATCH`. Files that differ are no error: see `verdictOf`. */
 export async function verifyFiles(
@@ -95,12 +95,23 @@ export async function verifyFiles(
   };
 }
 
-export function chainRecordOf(
-  lease: Pick<LeaseSummary, "state" | "result">,
+/** Reads what the chain says of a result. */
+export async function readChainRecord(
+  market: Pick<Market, "run" | "resultsOf">,
   statement: ResultStatement,
-): ChainRecord {
-  if (lease.result !== undefined) return lease.result === resultDigest(statement) ? "recorded" : "other";
-  return isOver(lease) ? "none" : "pending";
+): Promise<ChainRecord> {
+  const lease = (await market.run(statement.taskId)).leases[statement.index];
+  return lease === undefined ? "none" : chainRecordOf(market, lease, statement);
+}
+
+async function chainRecordOf(
+  market: Pick<Market, "resultsOf">,
+  lease: LeaseSummary,
+  statement: ResultStatement,
+): Promise<ChainRecord> {
+  if (lease.result === undefined) return isOver(lease) ? "none" : "pending";
+  const digest = resultDigest(statement);
+  return lease.result === digest || (await market.resultsOf(lease))?.includes(digest) ? "recorded" : "other";
 }
 
 function requireSameMarket(
@@ -139,7 +150,10 @@ async function verifyResult(
   if (!matchesStatement(result))
     throw forgedError("its list of files is not the one that the provider signed");
   const ranks = result.workers.map((_, position) => rankOf(result, position));
-  return { task, verified: { ...billed, statement, record: chainRecordOf(lease, statement), ranks } };
+  return {
+    task,
+    verified: { ...billed, statement, record: await chainRecordOf(market, lease, statement), ranks },
+  };
 }
 
 async function readLease(

@@ -3,6 +3,7 @@ import type { Address, Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { SpendingKey } from "../../model/keys.ts";
+import { firstOrderOf } from "../../model/run.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { contentChunksOf } from "../saved-tree.ts";
@@ -95,7 +96,9 @@ export const historyFromSurvey = ({ copies, runs }: VolumeSurvey, name: VolumeNa
 /** Marks outdated copies, merges and conflicts. Reads indexes only for volumes that have several heads or have had a conflict. */
 export async function volumesFromSurvey(search: VolumeSearch, survey: VolumeSurvey): Promise<Volume[]> {
   const ageOf = ({ taskId, node }: VolumeCopy["volume"]) =>
-    survey.runs.findIndex((run) => run.taskId === taskId && run.leases.some((lease) => lease.node === node));
+    survey.runs.findIndex(
+      (run) => firstOrderOf(run) === taskId && run.leases.some((lease) => lease.node === node),
+    );
   const known = survey.copies.map(({ volume }) => volume).filter((volume) => ageOf(volume) >= 0);
   const volumes: Volume[] = [];
   const byName = Map.groupBy(known, ({ project, kind, name }) => JSON.stringify([project, kind, name]));

@@ -1,4 +1,4 @@
-import { DekuperError, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, jobRefOf, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
 import { describeEnd, isStoppedForMove } from "../../model/end-messages.ts";
@@ -99,8 +99,8 @@ export class PausedLease {
   }
 
   private ask(seconds: number): Promise<RunStatus> {
-    const { node, taskId, index } = this.lease;
-    const request = { taskId, index, seconds, isFinal: this.isFinal };
+    const { node } = this.lease;
+    const request = { ...jobRefOf(this.lease), seconds, isFinal: this.isFinal };
     const asked = this.asking.then(() =>
       this.links.ask(node, "pause", request, timeoutSignal(REQUEST_TIMEOUT_MS)),
     );

@@ -1,3 +1,4 @@
+import { jobRefOf } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
 import { NodeToNodeCopier } from "../../data/copy.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
@@ -12,7 +13,7 @@ const POLL_MS = 100;
  */
 export async function streamSnapshot(
   links: Pick<PeerConnections, "ask">,
-  { node, taskId, index }: NodeLeaseRef,
+  lease: NodeLeaseRef,
   destination: Pick<PrepareNodeOptions, "offer" | "lease">,
   isSaved: () => boolean,
   signal: AbortSignal,
@@ -20,12 +21,12 @@ export async function streamSnapshot(
   const copy = new NodeToNodeCopier(links, destination.offer.node, destination.lease);
   try {
     for (let offset = 0; !isSaved(); ) {
-      const { parts } = await links.ask(node, "saving", { taskId, index, offset }, signal);
+      const { parts } = await links.ask(lease.node, "saving", { ...jobRefOf(lease), offset }, signal);
       offset += parts.length;
       const far = parts.map(({ name, rank, tree }) => ({
         name,
         rank: rank % destination.offer.workers,
-        at: { node, tree },
+        at: { node: lease.node, tree },
       }));
       await (far.length === 0 ? pause(POLL_MS, signal) : copy.copy(far, () => undefined, signal));
     }

@@ -1,6 +1,7 @@
 import { costOf, DekuperError, type LeaseRef, msg, onCommandLine, refusalWords } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
+import { costBeforeJob } from "../../chain/job-costs.ts";
 import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, maxOrderCostOf, readMinedOrders } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
@@ -25,7 +26,7 @@ export interface ExtendOptions extends Pick<StartOptions, "fund"> {
   readonly market: Market;
   readonly links: Pick<PeerConnections, "ask">;
   /** With `orders`, the cost includes providers that were replaced. */
-  readonly run: RunRef & Partial<Pick<Run, "orders" | "budget" | "choice" | "spec">>;
+  readonly run: RunRef & Partial<Pick<Run, "orders" | "budget" | "choice" | "spec" | "rerun">>;
   /** The time to add. */
   readonly seconds: number;
   /** Approves the cost before any node is contacted. By default, any cost within the run's `budget` is approved. */
@@ -65,7 +66,10 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const leases = own.filter(({ state }) => state === "running");
   if (leases.length === 0) throw runEndedError("The run has ended");
   const more = costOf(totalRateOf(leases), seconds);
-  const cost = { more, atMost: tasks.reduce((sum, task) => sum + maxOrderCostOf(task), more) };
+  const cost = {
+    more,
+    atMost: tasks.reduce((sum, task) => sum + maxOrderCostOf(task), more) - costBeforeJob(run, tasks),
+  };
   const { confirm = async ({ atMost }) => budgetAfter(budget).allows(atMost) } = options;
   if (!(await confirm(cost)))
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than you allow.", {
@@ -91,7 +95,7 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
   const answer = await connectionsFor(links, trustChoiceOf(options.run)).ask(
     node,
     "extend",
-    { taskId, index, endsAt },
+    { taskId, index, job: jobAt(options.run, { taskId, index }), endsAt },
     timeoutSignal(SIGN_TIMEOUT_MS, options.signal),
   );
   if ("refused" in answer) {
@@ -108,7 +112,9 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
 async function waitUntilApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
   const { links, seconds, signal } = options;
   const look = async (): Promise<boolean> => {
-    const status = await askStatus(links, lease, signal).catch(() => undefined); // the next poll asks again
+    const status = await askStatus(links, { ...lease, job: jobAt(options.run, lease) }, signal).catch(
+      () => undefined,
+    ); // the next poll asks again
     if ((status?.extendedSeconds ?? 0) >= (lease.extendedSeconds ?? 0) + seconds) return true;
     if (status?.phase !== "ending" && status?.phase !== "over") return false;
     throw runEndedError(
@@ -118,6 +124,9 @@ async function waitUntilApplied(options: ExtendOptions, lease: LeaseSummary): Pr
   };
   return (await poll(look, { everyMs: POLL_MS, forMs: CONFIRM_TIMEOUT_MS, signal })) === true;
 }
+
+const jobAt = ({ leases }: RunRef, lease: LeaseRef): number | undefined =>
+  leases.find((one) => isSameLease(one, lease))?.job;
 
 const isSameLease = (one: LeaseRef, other: LeaseRef) =>
   one.taskId === other.taskId && one.index === other.index;

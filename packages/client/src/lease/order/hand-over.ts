@@ -5,7 +5,7 @@
  * unless the client tells it that it is still waiting for the chain.
  */
 
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, jobRefOf } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { pause, timeoutSignal } from "../../base/clock.ts";
 import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
@@ -30,7 +30,7 @@ const KEY_PROMISE_INTERVAL_MS = 5_000;
 
 type KeyDeliveryOptions = Pick<
   StartOptions,
-  "market" | "links" | "key" | "noteFor" | "onProgress" | "onKeyRefused" | "duties" | "signal"
+  "market" | "links" | "key" | "noteFor" | "hasNext" | "onProgress" | "onKeyRefused" | "duties" | "signal"
 > & {
   readonly run: Run;
   readonly otherKeys?: OtherKeys;
@@ -125,15 +125,15 @@ async function hasKey({ links }: KeyDeliveryOptions, lease: NodeLeaseRef): Promi
 
 /** Returns what the node of a lease needs to start the run's command. */
 export async function buildStartRequest(
-  { key, otherKeys, noteFor }: Pick<KeyDeliveryOptions, "key" | "otherKeys" | "noteFor">,
+  { key, otherKeys, noteFor, hasNext }: Pick<KeyDeliveryOptions, "key" | "otherKeys" | "noteFor" | "hasNext">,
   run: Run,
   lease: OrderedLease,
 ) {
-  const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
+  const { node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
   const { salt } = run.spec;
   return {
-    taskId,
-    index,
+    ...jobRefOf(lease),
+    ...(hasNext?.() && { hasNext: true }),
     salt,
     spec: sealedSpec,
     key: bytesToHex(taskKeyOf(key, salt).reveal()),

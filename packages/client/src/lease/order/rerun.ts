@@ -5,6 +5,7 @@ import {
   handOverSeconds,
   msg,
   type Refusal,
+  type RequestOf,
   refusalWords,
   rerunProblem,
   setting,
@@ -141,23 +142,35 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     setsUp: mustRepeatSetup(run, next),
   };
   await store.save(next);
-  const end = Date.now() + RERUN_TIMEOUT_MS;
-  const isTaken = async (): Promise<boolean> => {
-    const answer = await links
-      .ask(node, "rerun", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal))
-      .catch(async (error: unknown) => {
-        if (isConnectionFailure(error) && Date.now() < end) return undefined;
-        if (!isConnectionFailure(error) && signal?.aborted !== true) await store.save(run);
-        throw error;
-      });
-    if (answer === undefined || !("refused" in answer)) return answer !== undefined;
-    if (answer.refused.reason === "too-short" && Date.now() < end) return false;
+  const refused = await requestRerun({ links, signal }, node, request).catch(async (error: unknown) => {
+    if (!isConnectionFailure(error) && signal?.aborted !== true) await store.save(run);
+    throw error;
+  });
+  if (refused !== undefined) {
     await store.save(run);
-    throw cannotReuseError(answer.refused);
-  };
-  await poll(isTaken, { everyMs: POLL_MS, signal });
+    throw cannotReuseError(refused);
+  }
   onProgress?.({ step: "started", taskId, node });
   return next;
+}
+
+/** Asks a node to start another run in a lease's pods, and returns its refusal, if any. After an error, it may have done so. */
+export async function requestRerun(
+  { links, signal }: Pick<StartOptions, "links" | "signal">,
+  node: OrderedLease["node"],
+  request: RequestOf<"rerun">,
+): Promise<Refusal | undefined> {
+  const end = Date.now() + RERUN_TIMEOUT_MS;
+  const ask = async (): Promise<{ readonly refused?: Refusal } | undefined> => {
+    const answer = await links
+      .ask(node, "rerun", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal))
+      .catch((error: unknown): undefined => {
+        if (!isConnectionFailure(error) || Date.now() >= end) throw error;
+      });
+    if (answer === undefined || !("refused" in answer)) return answer && {};
+    return answer.refused.reason === "too-short" && Date.now() < end ? undefined : answer;
+  };
+  return (await poll(ask, { everyMs: POLL_MS, signal }))?.refused;
 }
 
 /** The lease time and money needed for one more run on a kept machine. */

@@ -81,6 +81,8 @@ export interface StartOptions {
   readonly otherKeys?: readonly Signer[] | undefined;
   /** @internal Returns the encrypted note about the run that is stored on a site's node: see `runNoteSchema`. */
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
+  /** @internal Tells whether another job is waiting for the run's machine. */
+  readonly hasNext?: (() => boolean) | undefined;
   /** @internal Called before an order or extension, so that the caller can top up the balance. */
   readonly fund?: ((demand: FundingNeed) => Promise<void>) | undefined;
   /** @internal Retries and reports the delivery of the task's key and the first grant for its bucket. */

@@ -7,6 +7,7 @@
 import {
   type EndReason,
   handOverSeconds,
+  jobRefOf,
   MIN_SECONDS,
   mismatchedProtocolOf,
   type TaskSpec,
@@ -45,7 +46,9 @@ export async function stopRun(
     readonly now?: boolean | undefined;
   },
 ): Promise<void> {
-  const { leases, spec = {} } = options.run;
+  const { spec = {} } = options.run;
+  // For a job whose machine another has taken, the lease is completed although the chain still bills it.
+  const leases = options.run.leases.filter((lease) => !("state" in lease && lease.state === "completed"));
   if (options.now !== true) {
     await Promise.all(leases.map((lease) => stopLease(options, lease, spec)));
     return confirmStop(options, leases);
@@ -83,22 +86,24 @@ export async function confirmStop(options: ChainStopOptions, leases: readonly No
 
 const sendLeaseRequest = (
   { links, why, signal }: StopOptions,
-  { node, taskId, index }: NodeLeaseRef,
+  lease: NodeLeaseRef,
   kind: "stop" | "status",
 ) => {
-  const request = { taskId, index, ...(kind === "stop" && why && { why }) };
-  return links.ask(node, kind, request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
+  const request = { ...jobRefOf(lease), ...(kind === "stop" && why && { why }) };
+  return links.ask(lease.node, kind, request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
 };
 
 async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: GraceSpec): Promise<void> {
   const { market, signal } = options;
   const graceEnd = Date.now() + (spec.longGrace ?? 0) * 1_000;
   let kind: "stop" | "status" = "stop";
+  let { job } = lease;
   let seen = { state: "", at: Date.now() };
   const look = async () => {
     try {
-      const { phase, lastLogAt, workers, copiedBytes } = await sendLeaseRequest(options, lease, kind);
-      kind = "status";
+      const status = await sendLeaseRequest(options, { ...lease, job }, kind);
+      const { phase, lastLogAt, workers, copiedBytes } = status;
+      [kind, job] = ["status", job ?? status.job];
       if (phase === "over") return "over";
       const state = `${phase} ${lastLogAt} ${workers} ${copiedBytes}`;
       // A command in its grace period counts as making progress, because the pod's agent ends it if it stops saving.

@@ -17,6 +17,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import { costBeforeJob } from "../../chain/job-costs.ts";
 import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
 import type { ResumableTask } from "../../data/restore.ts";
@@ -129,7 +130,7 @@ export async function planSuccessor(
   const overhead = (await options.overheadFor?.(duration)) ?? 0n;
   const { remaining: budget } = budgetAfter(
     effectiveBudget(task.budget, run.budget) ?? impliedBudget(run, orders),
-    sum(orders.map(mostCost)) + overhead,
+    sum(orders.map(mostCost)) - costBeforeJob(run, orders) + overhead,
   );
   if (budget === 0n)
     throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
@@ -170,9 +171,18 @@ function predecessorOf({ orders, leases, former = [] }: Run, old: OrderedLease):
 
 /** Returns the run's record with a new lease in place of the site's current one. */
 export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMoved = false): Run {
-  const { taskId, index, node, provider, progress, reached: before } = currentLeaseOf({ run, site });
+  const { taskId, index, job, node, provider, progress, reached: before } = currentLeaseOf({ run, site });
   const reached = (lease.checkpoint ?? lease.output) && savedProgressOf(progress, before);
-  const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };
+  const old = {
+    taskId,
+    index,
+    ...(job && { job }),
+    node,
+    provider,
+    site,
+    isMoved,
+    ...(progress && { progress }),
+  };
   return {
     ...run,
     round: undefined,

@@ -4,7 +4,7 @@ import { pause } from "../../base/clock.ts";
 import { PARALLEL_TRANSFERS } from "../../base/transfer-window.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-/** The least time between two batches, which leaves half of a consumer's request rate at a node to its logs and stops. */
+/** The least time between two batches, which leaves most of a consumer's request rate at a node to its logs and stops. */
 const BATCH_GAP_MS = 30;
 
 interface Chunk {

@@ -11,10 +11,12 @@ const LOW_BALANCE_SECONDS = 3_600 + HAND_OVER_SECONDS + BALANCE_CHECK_INTERVAL_M
 /** Checks whether the consumer's balance will last for a run, taking the account's other runs into account. */
 export class BalanceWatch {
   private readonly market: Pick<Market, "lease" | "task" | "head" | "funds" | "runs">;
-  private lookedAt = 0;
+  private lookedAt: number;
   private isShort = false;
 
-  constructor(market: BalanceWatch["market"]) {
+  /** With `isNewLease` false, the first check waits a minute, because an earlier job has made one for the same lease. */
+  constructor(market: BalanceWatch["market"], isNewLease = true) {
+    this.lookedAt = isNewLease ? 0 : Date.now();
     this.market = market;
   }
 

@@ -10,6 +10,7 @@ import {
   type Digest,
   isDekuperError,
   isFallbackBetter,
+  jobRefOf,
   type RunStatus,
   restartOutputOf,
   type TreeIndex,
@@ -307,7 +308,7 @@ export class RunCopier {
     const { links, key, run, checkpoints } = this.options;
     const store = checkpoints?.(site);
     if (store === undefined) return async () => false;
-    const { taskId, index, node } = lease;
+    const { node } = lease;
     const { spec } = run;
     if (checkpoint.size >= LARGE_CHECKPOINT_BYTES && store.expect !== undefined && !this.isLarge) {
       this.isLarge = true;
@@ -328,7 +329,7 @@ export class RunCopier {
       await commit();
       this.options.onCopy?.({ site, kind: "checkpoint", takenAt: checkpoint.takenAt, step });
       this.unpaired.delete(site);
-      await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
+      await links.ask(node, "kept", { ...jobRefOf(lease), checkpoint: checkpoint.digest }, this.signal);
       return true;
     };
   }

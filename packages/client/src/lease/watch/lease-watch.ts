@@ -3,12 +3,13 @@ import {
   type EndReason,
   endedBecause,
   formatSeconds,
+  jobRefOf,
   type KnownEndReason,
   type Message,
   MIN_SECONDS,
   type RunStatus,
 } from "@dekuper/protocol";
-import { Alarm } from "../../base/clock.ts";
+import { Alarm, timeoutSignal } from "../../base/clock.ts";
 import type { Duty, DutyType } from "../../model/conditions.ts";
 import {
   DRAINED_MESSAGE,
@@ -18,10 +19,10 @@ import {
   isStoppedForMove,
 } from "../../model/end-messages.ts";
 import { END_RULES, type EndKind, endKindOf, kindOfReason } from "../../model/ends.ts";
-import { leaseKey, type NodeLeaseRef, type OrderedLease } from "../../model/run.ts";
+import { firstOrderOf, leaseKey, type NodeLeaseRef, type OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 import { worded } from "../../model/stored-message.ts";
-import { askStatus, isResponseError } from "../../transport/status.ts";
+import { isResponseError, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { connectionsFor } from "../../transport/trust-gate.ts";
 import { canBeMined } from "../order/mining.ts";
 import { ensureBillingStopped, isBillingStopped, stopRun } from "../order/stop.ts";
@@ -132,8 +133,7 @@ export class LeaseWatch {
     const { options, copies, signal, run } = this.#sites;
     const { clock } = options;
     const alarm = new Alarm(clock);
-    // When the logs end, the run has usually ended too. The sleep fails only on an abort.
-    this.#logs.onEnded = () => void clock.sleep(POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
+    this.#logs.onEnded = alarm.ring; // the run has usually ended too
     if (this.#site === 0) this.#logs.follow(1); // the other logs are added once the worker count is known
     const trust = new TrustWatch(options, this.lease, signal);
     while (!(await this.#ask())) {
@@ -146,13 +146,13 @@ export class LeaseWatch {
     this.#logs.end();
     const { status, statusAt, problem, isAway } = this.health;
     if (problem === undefined && !isAway) {
-      this.#logs.onEnded = alarm.ring;
       for (const until = clock.now() + LOG_DRAIN_TIMEOUT_MS; this.#logs.isOpen && clock.now() < until; )
         await alarm.sleep(until - clock.now(), signal);
       if (!this.#mayMove) await copies.finish(this.#site, this.lease, status);
       const isWarm =
         status?.keepsUntil !== undefined && (run.spec === undefined || run.spec.keep !== undefined);
-      if (!isWarm) await this.#requireEnd();
+      // Whether a held machine goes on is decided after the run's end is recorded.
+      if (!isWarm && status?.handOver === undefined) await this.#requireEnd();
     }
     const kind = this.#kind;
     if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", describeEnd(status));
@@ -254,7 +254,13 @@ export class LeaseWatch {
       while (!(await this.#isMissed()));
       throw new DOMException("Other nodes cannot reach it either.", "TimeoutError");
     };
-    return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
+    const request = {
+      ...jobRefOf(this.lease),
+      ...(options.hasNext && { hasNext: options.hasNext() }),
+      ...(this.#logs.hasEnded && { awaitsResult: true }),
+    };
+    const asking = links.ask(this.lease.node, "status", request, timeoutSignal(REQUEST_TIMEOUT_MS, until));
+    return Promise.race([asking, missed()]).finally(() => over.abort());
   }
 
   async #warnOnce(notice: Notice, words: string | undefined): Promise<void> {
@@ -295,7 +301,7 @@ export class LeaseWatch {
     await this.#warnOfThrottling(status);
     await this.#warnOnce("slow-copy", slowCopyWarning(status));
     // The commands may have begun without the files that this machine has copied.
-    if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
+    if (last === undefined && (lease.taskId !== firstOrderOf(run) || run.spec?.after !== undefined))
       await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });
     await this.#guardSavedWork(status);
     await this.#sites.onAsked(this.#site, JSON.stringify(status) !== JSON.stringify(last));

@@ -1,3 +1,4 @@
+import { jobRefOf } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -61,11 +62,11 @@ export class SiteLogFollower {
   /** Reads one worker's log. `place` is the worker's rank within its site. */
   private async read(rank: number, place: number): Promise<void> {
     const { links, lease, signal, onEvent } = this.options;
-    const { taskId, index, node } = lease;
+    const { node } = lease;
     for (let at = 0; ; ) {
       const isLast = this.isOver;
       try {
-        const request = { taskId, index, rank: place, offset: at, follow: true };
+        const request = { ...jobRefOf(lease), rank: place, offset: at, follow: true };
         for await (const { offset, bytes } of links.logs(node, request, signal)) {
           if (offset > at) await onEvent({ kind: "gap", rank, bytes: offset - at });
           await onEvent({ kind: "log", rank, offset, bytes });

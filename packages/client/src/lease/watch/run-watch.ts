@@ -42,7 +42,7 @@ export class RunWatch implements RunWatchContext {
     this.run = options.run;
     this.signal = AbortSignal.any([this.#closed.signal, ...(options.signal ? [options.signal] : [])]);
     this.#alarm = new Alarm(options.clock);
-    this.#money = new BalanceWatch(options.market);
+    this.#money = new BalanceWatch(options.market, options.run.leases[0]?.job === undefined);
     this.copies = new RunCopier(
       options,
       this.signal,

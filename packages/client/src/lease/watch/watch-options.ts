@@ -109,6 +109,8 @@ export interface RunWatchOptions extends Omit<WatchOptions, "replace" | "move"> 
   /** The account's other keys, for the volumes that belong to them. */
   readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
+  /** Tells whether another job is waiting for the run's machine. */
+  readonly hasNext?: (() => boolean) | undefined;
   /** False if another client supervises the run. This watch then does not stop lost or stalled providers. */
   readonly mayStop: boolean;
   readonly canReplace: boolean;

@@ -1,4 +1,4 @@
-import { inParallel, ranksOfSite } from "@dekuper/protocol";
+import { inParallel, jobRefOf, ranksOfSite } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
 import type { NodeLeaseRef, RunRef } from "../../model/run.ts";
 import type { LogPiece, PeerConnections } from "../../transport/connections.ts";
@@ -29,11 +29,11 @@ export async function readLogs(
 ): Promise<void> {
   const { ranks, workers, follow, signal, onPiece } = options;
   const readLease = async (lease: NodeLeaseRef, site: number, ends: Map<number, number>): Promise<void> => {
-    const { node, taskId, index } = lease;
+    const [{ node }, job] = [lease, jobRefOf(lease)];
     const all = ranksOfSite({ workers, providers: run.leases.length }, site);
     const own = ranks.filter((rank) => all.includes(rank));
     const read = async (rank: number, follow: boolean) => {
-      const request = { taskId, index, rank: all.indexOf(rank), offset: ends.get(rank) ?? 0, follow };
+      const request = { ...job, rank: all.indexOf(rank), offset: ends.get(rank) ?? 0, follow };
       for await (const piece of links.logs(node, request, signal)) {
         await onPiece(rank, piece, piece.offset - (ends.get(rank) ?? 0));
         ends.set(rank, piece.offset + piece.bytes.length);
@@ -45,7 +45,7 @@ export async function readLogs(
       await Promise.all(own.map((rank) => read(rank, true)));
     } else {
       for (let isOver = false; !isOver; await pause(isOver ? 0 : POLL_INTERVAL_MS, signal)) {
-        isOver = (await links.ask(node, "status", { taskId, index }, signal)).phase === "over";
+        isOver = (await links.ask(node, "status", job, signal)).phase === "over";
         await inParallel(own, MAX_LOG_STREAMS, (rank) => read(rank, false));
       }
     }

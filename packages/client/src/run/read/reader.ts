@@ -6,7 +6,7 @@
  * other machines too, creates no record, and never becomes a run's supervisor.
  */
 
-import { DekuperError, isDekuperError, type RunNote, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, jobRefOf, type RunNote, type RunStatus } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchIncidents } from "../../data/fetch-incidents.ts";
@@ -172,12 +172,12 @@ export class RunReader {
     const { record, leases } = this.#run;
     if (record?.run !== undefined) return totalWorkersOf(record.run);
     if (leases.length === 0) return 1;
-    const { node, taskId, index } = leaseAt(this.run, 0);
+    const lease = leaseAt(this.run, 0);
     this.#workerCount ??=
       leases.length *
       Math.max(
         1,
-        (await this.access.links.ask(node, "status", { taskId, index }, this.#signal)).workers.length,
+        (await this.access.links.ask(lease.node, "status", jobRefOf(lease), this.#signal)).workers.length,
       );
     return this.#workerCount;
   }

@@ -1,5 +1,4 @@
-import type { Message } from "@dekuper/protocol";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, jobRefOf, type Message } from "@dekuper/protocol";
 import type { ResumableTask } from "../../data/restore.ts";
 import type { Ticket } from "../../lease/order/queue-ticket.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
@@ -14,6 +13,7 @@ import { consentToOffer, consentToVolumes } from "../consent/at-order.ts";
 import type { ConsentCallback } from "../consent/consent.ts";
 import type { SupervisorEvent } from "../events.ts";
 import type { HealthReporter } from "../health/health-reporter.ts";
+import { hasNextJob } from "../machines/held-machines.ts";
 import { requireSoleSupervisor } from "../managed/catch-up.ts";
 import { readOvertimeCost } from "../managed/overtime.ts";
 import { encryptNote } from "../note.ts";
@@ -98,12 +98,12 @@ export function orderOptionsFor(
       // The move was cancelled. Its order stays pending, so that its lease is stopped if it is ever mined.
       if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
       if (stopRequestOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
-      const { taskId, index, node, orderBefore } = lease satisfies OrderedLease;
+      const { node, orderBefore } = lease satisfies OrderedLease;
       return {
         ...record,
         run,
         isPreparing: undefined,
-        pending: { kind, lease: { taskId, index, node, orderBefore }, before: planned.run },
+        pending: { kind, lease: { ...jobRefOf(lease), node, orderBefore }, before: planned.run },
       };
     });
   };
@@ -114,6 +114,7 @@ export function orderOptionsFor(
     task,
     signal,
     duties: context.health.duties,
+    hasNext: () => hasNextJob(context.account, planned),
     noteFor: async (run, site) =>
       encryptNote(context.account, await context.account.load(planned.id), run, site),
     overheadFor: (seconds) => readOvertimeCost(access.market, planned, context.account.now() + seconds),

@@ -6,6 +6,7 @@ import { findOffers } from "../../lease/order/find.ts";
 import { offerTaskKey, withKeyPromised } from "../../lease/order/hand-over.ts";
 import { totalRateOf } from "../../lease/order/limits.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
+import { wasJobAccepted } from "../../lease/order/next-job.ts";
 import { noProviderError } from "../../lease/order/no-provider.ts";
 import { orderRun } from "../../lease/order/order.ts";
 import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
@@ -18,16 +19,18 @@ import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
 import { budgetOf } from "../budget.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
+import { type HeldMachine, heldMachinesOf } from "../machines/held-machines.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
 import { encryptNote } from "../note.ts";
 import type { InternalOverview } from "../overview.ts";
 import { isOutsideScope } from "../projects.ts";
-import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
-import { runsReusing } from "../record-heads.ts";
+import { type RecordAtStage, type RecordHead, type RunRecord, stopRequestOf } from "../record.ts";
+import { loadSelectedRecords, runsReusing } from "../record-heads.ts";
 import { findSavedWorkById } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
 import { orderOptionsFor, type StepContext, type SubmittedTask, withoutPendingOrder } from "./context.ts";
+import { launchOnHeldMachine } from "./hand-over.ts";
 import { inheritFiles, requirePredecessor } from "./inherit.ts";
 
 /** A launch that has found its providers, and has sent them nothing yet. */
@@ -43,7 +46,51 @@ export async function launch(
   submitted: SubmittedTask | undefined,
   isHeir: boolean,
 ): Promise<void> {
+  const { account, record } = planned;
+  const start = async (machine: HeldMachine): Promise<void> => {
+    const { context, attach, task } = await loadTask(planned, submitted);
+    const own = withAgreedBudget(await attach(task), record);
+    await launchOnHeldMachine(context, own, machine, () => requireNoRival(context, false));
+  };
+  if (record.terms?.waits && (await heldMachinesOf(account).use(record, start))) return;
   await (await findLaunch(planned, submitted, isHeir)).order();
+}
+
+/** Returns a run's task with its saved work, its inherited files and the newest saves of its volumes. */
+async function loadTask(planned: StepContext, submitted: SubmittedTask | undefined) {
+  const { account, access, record, signal } = planned;
+  const chain = await requirePredecessor(planned);
+  const loaded =
+    submitted?.task ??
+    (await withSavedWork(planned, await restoreTask(account, await account.reveal(record), signal)));
+  const inheriting = await inheritFiles(planned, loaded, chain);
+  if (submitted?.offers !== undefined) return inheriting;
+  // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
+  return { ...inheriting, task: await locateVolumes(inheriting.task, { ...access, signal }) };
+}
+
+/**
+ * Throws `RunExists` if another run of this name has begun since the run was admitted. Only the chain shows those of other
+ * machines, so a job that sends no order looks only if this machine has another open run of the name. A sweep's lock names its trials.
+ */
+async function requireNoRival({ account, record }: StepContext, sendsOrder: boolean): Promise<void> {
+  if (record.terms?.isAdded || record.trial !== undefined) return;
+  const isNamesake = ({ id, name, isAtRest }: RecordHead) =>
+    name === record.name && id !== record.id && !isAtRest;
+  const namesakes = () =>
+    loadSelectedRecords(account.host.store, false, (heads) => heads.filter(isNamesake).slice(0, 1));
+  if (!sendsOrder && (await namesakes()).length === 0) return;
+  const recent = await account.listRecent();
+  const active = namesakesOf(recent, record.name).filter(
+    ({ run }) => !isOutsideScope({ record: run.local }, record),
+  );
+  // Later runs from this machine have passed the same check. An earlier run may have ordered during this run's admission.
+  const others = active.filter(({ run: { record: other, state } }: { run: InternalOverview }) =>
+    other?.terms === undefined
+      ? other?.id !== record.id
+      : other.createdAt < record.createdAt && (state === "running" || other.pending),
+  );
+  if (others.length > 0) throw new RunExists(others, true);
 }
 
 export async function findLaunch(
@@ -51,15 +98,9 @@ export async function findLaunch(
   submitted: SubmittedTask | undefined,
   isHeir: boolean,
 ): Promise<FoundLaunch> {
-  const { account, access, record, signal } = planned;
-  const chain = await requirePredecessor(planned);
-  const loaded =
-    submitted?.task ??
-    (await withSavedWork(planned, await restoreTask(account, await account.reveal(record), signal)));
-  const { context, attach, task: sized } = await inheritFiles(planned, loaded, chain);
-  let task = sized;
-  // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
-  if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
+  const { account, record } = planned;
+  const { context, attach, task: loaded } = await loadTask(planned, submitted);
+  let task = loaded;
   const { reuses } = record;
   if (reuses !== undefined) {
     const order = async (): Promise<void> =>
@@ -76,22 +117,13 @@ export async function findLaunch(
     task = withAgreedRate(task, record);
   task = await withoutRefusedNodes(context, task);
   const offers = submitted?.offers ?? (await offersFor(context, task));
-  const guard = async (): Promise<void> => {
-    const recent = record.terms?.isAdded ? [] : await account.listRecent();
-    const active = namesakesOf(recent, record.name).filter(
-      ({ run }) => !isOutsideScope({ record: run.local }, record),
-    );
-    // Later runs from this machine have passed the same check. An earlier run may have ordered during this run's admission.
-    const others = active.filter(({ run: { record: other, state } }: { run: InternalOverview }) =>
-      other?.terms === undefined
-        ? other?.id !== record.id
-        : other.createdAt < record.createdAt && (state === "running" || other.pending),
-    );
-    if (others.length > 0) throw new RunExists(others, true);
-  };
   const order: FoundLaunch["order"] = async (how) => {
     const limited = withAgreedBudget(await attach(task), record);
-    await orderRun({ ...orderOptionsFor(context, "first", limited, guard), offers, ...how });
+    await orderRun({
+      ...orderOptionsFor(context, "first", limited, () => requireNoRival(context, true)),
+      offers,
+      ...how,
+    });
     await context.update((now) => ({ ...now, pending: undefined }));
   };
   return { task, offers, order };
@@ -212,12 +244,13 @@ async function confirmOrder(context: StepContext<RecordAtStage<"ordering">>): Pr
   return true;
 }
 
-/** Tells whether a kept machine has accepted the run. */
+/** Tells whether a kept or held machine has accepted the run. */
 async function wasRerunAccepted(
   { access: { market, links }, record, signal }: StepContext<RecordAtStage<"ordering">>,
   { round }: Run,
 ): Promise<boolean> {
   const { lease } = record.pending;
+  if (lease.job !== undefined) return wasJobAccepted(links, lease, signal);
   try {
     return (await askStatus(links, lease, signal)).round === round;
   } catch (error) {

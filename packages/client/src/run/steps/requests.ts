@@ -20,6 +20,7 @@ import {
   withRequest,
 } from "../record.ts";
 import type { StepContext } from "./context.ts";
+import { hasPassedMachineOn } from "./hand-over.ts";
 
 /** Stops every lease of a run, including one whose order is still in flight. It does not wait for other steps. */
 export async function stop(context: StepContext, request: StopRequest): Promise<void> {
@@ -42,6 +43,7 @@ async function stopRecordedLeases(context: StepContext, request: StopRequest): P
 
 async function stopLeases(context: StepContext, request: StopRequest): Promise<void> {
   const { account, access, record, signal } = context;
+  if (await hasPassedMachineOn(context)) return;
   const { why } = request;
   const { market } = access;
   const { pending } = record;

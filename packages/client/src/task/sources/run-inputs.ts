@@ -28,7 +28,7 @@ import type { Signer } from "../../transport/signer.ts";
 
 /** The services and keys needed to look up earlier runs. */
 export interface EarlierRuns {
-  readonly market: Pick<Market, "network" | "lease" | "run" | "runs">;
+  readonly market: Pick<Market, "network" | "lease" | "run" | "runs" | "resultsOf">;
   readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
   /** The stored run records, which are needed if one of a run's providers was replaced. */
@@ -180,7 +180,7 @@ export async function openResultTrees(
       `A provider of run ${run.taskId} has delivered nothing, so its output is incomplete.`,
     );
   await Promise.all(
-    results.map(({ lease, result, ...rest }) => checkOnChain(market, lease, result, signal, rest)),
+    results.map(({ lease, result, status }) => checkOnChain(market, lease, result, signal, status)),
   );
   const trees: (SavedTree | undefined)[] = [];
   let taskKey: TaskKey | undefined;

@@ -1,0 +1,17 @@
+/** What happens while jobs wait for few machines, and how often. */
+export const JOB_EVENTS = {
+  submit: 4,
+  kill: 4,
+  stop: 4,
+  move: 2,
+  "lost provider": 1,
+  "silent provider": 2,
+  drain: 1,
+  colleague: 2,
+} as const;
+
+export const JOB_GOALS: readonly string[] = [
+  ...Object.keys(JOB_EVENTS).map((event) => `event ${event}`),
+  ...["third job", "job extends its lease", "job is replaced", "job is moved", "job is stopped"],
+  ...["crash before the request rerun", "crash after the request rerun"],
+];
