@@ -99,6 +99,7 @@ export const marketSuites: readonly Suite[] = [
     { group: "integration", files: ["test/integration/*.test.ts"], needs: realPods },
     {
       after: { needs: isolatedLightPods },
+      jobs: { needs: isolatedLightPods },
       "light-market": { needs: lightPods },
       pace: { needs: lightPods },
       receipts: { needs: lightPods },

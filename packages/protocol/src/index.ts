@@ -140,7 +140,11 @@ export type { Quote } from "./chain/quote.ts";
 export { QUOTE_SECONDS, quoteSigner, quoteTypedData, signedQuote } from "./chain/quote.ts";
 export { readMany, readNumbers, readNumbersOrZeros } from "./chain/read-many.ts";
 export {
+  decodeResultList,
+  encodeResultList,
   type KnownOutcome,
+  leaseResultDigest,
+  MAX_JOBS,
   type Outcome,
   type ResultStatement,
   resultDigest,
@@ -308,7 +312,7 @@ export {
   remoteInputsSchema,
   type WantedLinks,
 } from "./task/remote-inputs.ts";
-export { rerunProblem } from "./task/rerun.ts";
+export { HOLD_SECONDS, rerunProblem } from "./task/rerun.ts";
 export {
   describeGpu,
   type Isolation,
@@ -412,14 +416,17 @@ export {
   MAX_LOG_FRAME_BYTES,
 } from "./wire/channel-calls.ts";
 export { channelName, peerExchangeName } from "./wire/channel-names.ts";
-export type { AnswerOf, ChannelKind, RequestOf } from "./wire/channels.ts";
 export {
+  type AnswerOf,
+  type ChannelKind,
   channels,
   MAX_ALIVE,
   MAX_ASKED_CHUNKS,
   MAX_HEADER_BYTES,
+  MAX_INLINE_SPEC_BYTES,
   MAX_SECRETS,
   PREPARED_SECONDS,
+  type RequestOf,
   requestBytesOf,
 } from "./wire/channels.ts";
 export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
@@ -504,13 +511,14 @@ export {
   UNKNOWN_TIME,
 } from "./wire/queue.ts";
 export { isPassing, type RefusalReason, refusalMessage, refusalWords } from "./wire/refusals.ts";
-export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export {
   type AttemptSteps,
   type AttemptTime,
   type BundleInfo,
   type EndReason,
   isAbsent,
+  type JobRef,
+  jobRefOf,
   type LeaseRef,
   MAX_ATTEMPT_TIMES,
   MAX_WITNESSES,
@@ -519,6 +527,8 @@ export {
   type RunPhase,
   type RunStatus,
   runPhases,
+  type SnapshotInfo,
+  type SnapshotKind,
   type WorkerState,
 } from "./wire/run-status.ts";
 export type { PathFinding } from "./wire/shared-paths.ts";

@@ -15,7 +15,7 @@ export {
 } from "../data/receipt/verdict.ts";
 export {
   type BilledLease,
-  chainRecordOf,
+  readChainRecord,
   type Verification,
   type VerifiedResult,
   verifyFiles,

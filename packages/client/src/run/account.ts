@@ -20,6 +20,7 @@ import { GroupRecords } from "./groups/group-records.ts";
 import { withUntouchedMembers } from "./groups/member-store.ts";
 import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
+import { findNextJob, isHoldingMachine } from "./machines/succession.ts";
 import { hasRemoteController, withControllerLocks } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
 import { logChangedOutcomes, readOutcomes } from "./outcome-log.ts";
@@ -333,7 +334,11 @@ export class Account {
       this.host.locks.supervisorOf(record),
       run?.spec?.keep === undefined ? [] : this.recent(runsReusing(record.id)),
     ]);
-    return { ...overviewOf({ key, tasks, record, supervisor, others, controller }, this.now()), record };
+    const isTaken = isHoldingMachine(record) && (await findNextJob(this.host.store, record)) !== undefined;
+    return {
+      ...overviewOf({ key, tasks, record, supervisor, others, isTaken, controller }, this.now()),
+      record,
+    };
   }
 
   async #withChangesLogged(before: RunRecord | undefined, after: RunRecord): Promise<RunRecord> {

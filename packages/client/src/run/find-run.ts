@@ -42,7 +42,9 @@ export function findRunByNameOrId(
   const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {
     if (round !== undefined) return taskId.startsWith(digits) && (id.slice(66) || "-1") === round;
     // On a kept machine, an order id refers to the newest run.
-    if (tasks.some((task) => task.taskId.startsWith(digits))) return !isSuperseded;
+    const { job, taskId: shared } = record?.run?.rerun ?? {};
+    const own = tasks.filter((task) => job === undefined || task.taskId !== shared);
+    if ([{ taskId }, ...own].some((task) => task.taskId.startsWith(digits))) return !isSuperseded;
     return record?.id.startsWith(digits);
   });
   const [only, other] = matching;

@@ -145,7 +145,7 @@ export interface AgreedTerms {
 /** An order that has been recorded, but is not yet known to be mined or expired. */
 export interface PendingOrder {
   readonly kind: "first" | "rerun" | "replace" | "move";
-  readonly lease: Pick<OrderedLease, "taskId" | "index" | "node" | "orderBefore">;
+  readonly lease: Pick<OrderedLease, "taskId" | "index" | "job" | "node" | "orderBefore">;
   /** The state of the run to roll back to if the order is never mined. */
   readonly before?: RecordedRun | undefined;
 }

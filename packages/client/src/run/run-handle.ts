@@ -20,7 +20,7 @@ import type { Delivery } from "./host.ts";
 import { type LocalRun, localRunOf } from "./local-run.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
-import { assignResultFolder, POLL_INTERVAL_MS } from "./observer.ts";
+import { assignResultFolder } from "./observer.ts";
 import type { InternalOverview, RunOverview } from "./overview.ts";
 import { foreignRecord } from "./phase.ts";
 import type { Proposal } from "./proposal.ts";
@@ -43,6 +43,7 @@ import type { ConfirmCallbacks, SubmittedTask } from "./steps/context.ts";
 import { withSettledRequest } from "./steps/requests.ts";
 import { type RunOptions, reportActivity } from "./submission.ts";
 import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
+import { POLL_INTERVAL_MS } from "./waiting.ts";
 
 /**
  * How a run ended, and where its result was delivered.

@@ -25,7 +25,7 @@ import { lineOf, type Place } from "./line/line.ts";
 import { onlyWaits } from "./line/shape.ts";
 import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
-import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
+import { RunObserver } from "./observer.ts";
 import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { PausedSearches } from "./paused-searches.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
@@ -45,10 +45,11 @@ import { announceMembers, tendGroup } from "./roles/tend.ts";
 import { redactorOf } from "./secrets.ts";
 import { type ConfirmCallbacks, emitMessage, type StepContext, type SubmittedTask } from "./steps/context.ts";
 import { closeRun, deliver, recordRunEnd } from "./steps/finish.ts";
+import { handOver } from "./steps/hand-over.ts";
 import { launch, settlePendingOrder } from "./steps/launch.ts";
 import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
-import { waitingActivity } from "./waiting.ts";
+import { POLL_INTERVAL_MS, waitingActivity } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
 const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
@@ -458,6 +459,8 @@ export class Supervisor {
       case "conclude":
         await recordRunEnd(context);
         return this.#observer.close();
+      case "hand-over":
+        return handOver(context);
       case "deliver":
         this.delivery = await deliver(context);
         return;

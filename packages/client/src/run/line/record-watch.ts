@@ -1,7 +1,7 @@
 import type { Hex } from "viem";
 import { Alarm } from "../../base/clock.ts";
 import type { Account } from "../account.ts";
-import { POLL_INTERVAL_MS } from "../observer.ts";
+import { POLL_INTERVAL_MS } from "../waiting.ts";
 
 /** How many records are reread in each poll, besides those that the store has reported. */
 const RECORDS_PER_POLL = 25;

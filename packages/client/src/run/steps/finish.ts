@@ -27,6 +27,8 @@ import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
 import { storedError } from "../../model/stored-error.ts";
 import { judgeEnd } from "../../model/verdict.ts";
 import type { Delivery } from "../host.ts";
+import { mayShareMachine } from "../machines/fit.ts";
+import { heldMachinesOf } from "../machines/held-machines.ts";
 import { isPassingDeliveryError } from "../plan.ts";
 import {
   isLaunchedHere,
@@ -61,7 +63,8 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
     !stopRequestOf(context.record);
   const isAwaited = isUnseen && (isOnLostKeptMachine(context.record) || (await hasResultOnChain(context)));
   const { attempts } = context.watch?.sites[0]?.status ?? {};
-  const { end } = await context.update((record) => {
+  const { handOver, extendedSeconds } = over?.status ?? {};
+  const recorded = context.update((record) => {
     if (record.end !== undefined) return record;
     const reached = savedProgressOf(attempts && { attempts, at }, record.run?.leases[0]?.reached);
     const history = {
@@ -79,8 +82,13 @@ export async function recordRunEnd(context: StepContext): Promise<void> {
       ...(briefRestart && { briefRestart }),
       ...(isAwaited && { askUntil: at + RESULT_WAIT_SECONDS }),
     };
-    return { ...record, end, warmUntil: over?.status?.keepsUntil };
+    const held = handOver && record.run && { run: { ...record.run, handOver: { at: handOver.at } } };
+    return { ...record, ...held, end, warmUntil: over?.status?.keepsUntil };
   });
+  const { account, record: holder } = context;
+  if (handOver?.isTaken === false && mayShareMachine(holder))
+    heldMachinesOf(account).offer({ holder, hold: { ...handOver, extendedSeconds }, recorded });
+  const { end } = await recorded;
   if (over !== undefined) context.emit({ ...over, words: end?.words ?? over.words });
 }
 
