@@ -32,7 +32,7 @@ export function startDetached(options: {
     detached: true,
     windowsHide: true,
     stdio: [options.input === undefined ? "ignore" : "pipe", log, log],
-    env: options.ownEnv ?? { ...process.env, ...options.env },
+    env: (options.ownEnv ?? { ...process.env, ...options.env }) as NodeJS.ProcessEnv,
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
   closeSync(log);

@@ -205,10 +205,12 @@ export class RunViewStore {
     const { local } = this.run;
     copies.isWanted = this.#isLive() && local?.isOwn === true && local.control === "local";
     this.#files = copies.output.files;
-    this.#sample(signal).catch(() => undefined); // sampling ends when the signal aborts
+    let sampling: Promise<void> | undefined;
     try {
       for await (const event of events) {
         await this.#take(event);
+        // A run that only waits needs no timer. Sampling ends when the signal aborts.
+        if (event.kind === "status") sampling ??= this.#sample(signal).catch(() => undefined);
         this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
           this.#soon("figures", METRICS_INTERVAL_MS, () => signal.aborted || this.#readFigures());

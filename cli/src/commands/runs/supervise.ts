@@ -22,7 +22,7 @@ export const supervise: Handler = async (context) => {
   let collectAt = 0;
   for (let seen = new Set<Hex>(); !signal.aborted; await rest(POLL_INTERVAL_MS)) {
     const orphans = (await local.unsupervised()).filter(({ id }) => !taken.has(id));
-    const due = orphans.filter(({ id }) => seen.has(id));
+    const due = orphans.filter(({ id }) => seen.has(id)).reverse(); // the oldest first
     if (Date.now() >= collectAt) {
       collectAt = Date.now() + RETRY_DELAY_MS;
       const owed = await local.resultsToCollect().catch(() => []); // the chain may answer at the next scan

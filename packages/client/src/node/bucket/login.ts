@@ -88,7 +88,8 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
 
 /** Runs a profile's `credential_process`. Amazon's SDK would give it the variables of this process, which may serve several shells. */
 const fromCommand = (command: string, env: Env) => async () => {
-  const { stdout } = await promisify(exec)(command, { env: { PATH: process.env.PATH, ...env } });
+  const own: Env = { PATH: process.env.PATH, ...env };
+  const { stdout } = await promisify(exec)(command, { env: own as NodeJS.ProcessEnv });
   const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } =
     tryParseJson<Record<string, string>>(stdout) ?? {};
   if (!AccessKeyId || !SecretAccessKey) throw new Error("its credential_process has printed no login");

@@ -125,7 +125,7 @@ export class WaitingLine {
       group.limit.note(record);
     }
     this.#watch.start();
-    this.#advance(lane, [place]);
+    this.#advance(lane, place);
     return place;
   }
 
@@ -201,18 +201,23 @@ export class WaitingLine {
     });
   }
 
-  /** Wakes the next run of a lane among `candidates`, if its heads leave room for one. */
-  #advance(lane: Lane, candidates: readonly Place[] = lane.places): void {
+  /** Wakes the next run of a lane, if its heads leave room for one. Nothing has changed for the others if a `newcomer` has entered. */
+  #advance(lane: Lane, newcomer?: Place): void {
+    const isAdmitted = this.#admission();
     const heads = [...lane.awake].filter(({ isHead }) => isHead).sort(inOrder);
-    // One run is enough to watch a full market, and later ones could only overtake it.
-    for (const later of heads.filter((head) => !head.isBusy && !head.isCalled && isWatching(head)).slice(1)) {
+    const isEligible = (place: Place): boolean => !place.isAwake && isAdmitted(place);
+    // The oldest run is enough to watch a full market, and later ones could only overtake it.
+    const watching = heads.filter((head) => !head.isBusy && !head.isCalled && isWatching(head));
+    const [first] = watching;
+    const older = first && lane.places.slice(0, lane.places.indexOf(first));
+    const isOvertaking = older?.some(isEligible);
+    for (const later of watching.slice(isOvertaking ? 0 : 1)) {
       later.isHead = false;
       lane.awake.delete(later);
     }
     const active = heads.filter((head) => head.isHead && !isStuck(head));
     if (active.length >= MAX_HEADS || heads.length >= MAX_AWAKE || !active.every(letsOthersSearch)) return;
-    const isAdmitted = this.#admission();
-    const next = candidates.find((place) => !place.isAwake && isAdmitted(place));
+    const next = (newcomer && !isOvertaking ? [newcomer] : lane.places).find(isEligible);
     if (next === undefined) return;
     next.isHead = true;
     lane.awake.add(next);

@@ -94,6 +94,12 @@ describe("the line of waiting runs", () => {
     deepEqual(awake().toSorted(), [1, 3, 4, 5]);
   });
 
+  it("lets the oldest run watch a full market, although a newer one was taken up first", async (t) => {
+    const { step, awake } = await aLine(t, runsUpTo(3).toReversed());
+    step(3, BUSY);
+    deepEqual(awake(), [1]);
+  });
+
   it("lets four runs hold tickets", async (t) => {
     const { step, awake } = await aLine(t, runsUpTo(10));
     for (const number of [1, 2, 3, 4]) step(number, QUEUED);
