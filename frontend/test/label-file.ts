@@ -2,24 +2,30 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
 import { looksRight } from "./browser.ts";
+import { addData } from "./data-panel.ts";
 import { button, download, endOfRun, field, PAY, RUN_PAGE } from "./task-path.ts";
 
 /**
  * Starts on the page of a run that has tuned a text classifier, labels a new file with its button, and ends on the page of
- * that second run. The file's column has a name of its own. The texts must have no commas or quotes. Returns their labels.
+ * that second run. The file is a German spreadsheet's, with a blank row and names of its own for its columns. `labelled` maps
+ * each text to its true label, and has no semicolons or quotes. Returns the predicted labels.
  */
-export async function labelNewFile(page: Page, texts: readonly string[]): Promise<string[]> {
-  const rows = texts.map((text, at) => `00${at},${text},=1+1`);
+export async function labelNewFile(
+  page: Page,
+  labelled: Readonly<Record<string, string>>,
+): Promise<string[]> {
+  const rows = Object.entries(labelled).map(
+    ([text, label], at) => `00${at};${text};-12,50;"see;=2+3";${label};=1+1`,
+  );
+  const lines = ["Id;Request;Amount;Note;Truth;Sum", ";;;;;", ...rows];
   const tuneUrl = page.url();
   await button(page, "Label a new file").click();
   const dialog = page.getByRole("dialog", { name: "Label a new file" });
-  await dialog.getByLabel("Choose a file").setInputFiles({
-    name: "new.csv",
-    mimeType: "text/csv",
-    buffer: Buffer.from(["Id,Request,Note", ...rows].join("\n")),
-  });
+  await addData(page, "new.csv", lines.join("\r\n"));
   await field(page, "Input column").selectOption("Request");
-  await dialog.getByText(`has ${texts.length} rows, and gets "prediction", "confidence"`).waitFor();
+  await dialog.getByText(`has ${rows.length + 1} rows, and gets "prediction", "confidence"`).waitFor();
+  await field(page, "True labels").selectOption("Truth");
+  await dialog.getByText(`is scored on ${rows.length} true labels`).waitFor();
   await looksRight(page, "predict-dialog");
   await button(dialog, "Show the price").click();
   const refusal = page.getByRole("dialog", { name: "Nothing was ordered" });
@@ -30,16 +36,18 @@ export async function labelNewFile(page: Page, texts: readonly string[]): Promis
   await page.getByRole("heading", { level: 1, name: /-predict/ }).waitFor();
   assert.equal(await endOfRun(page), "Done", await page.locator("main").innerText());
 
-  await page.getByRole("heading", { name: `${texts.length} rows got a prediction.` }).waitFor();
+  await page.getByRole("heading", { name: `${rows.length} rows got a prediction.` }).waitFor();
+  await page.getByText(new RegExp(`% accuracy and .* on ${rows.length} labelled rows`)).waitFor();
   await looksRight(page, "predict-result");
-  const [header, ...lines] = readFileSync(await download(page, "Download the CSV file"), "utf8")
-    .trim()
-    .split("\r\n");
-  assert.equal(header, "Id,Request,Note,prediction,confidence");
-  const cells = lines.map((line) => line.split(","));
+  const csv = readFileSync(await download(page, "Download the CSV file"), "utf8");
+  const added = "prediction;confidence;runner_up;runner_up_confidence;correct;cut";
+  const [header, blank, ...predicted] = csv.trim().split("\r\n");
+  assert.deepEqual([header, blank], [`${lines[0]};${added}`, `${lines[1]};;;;;;`]);
+  const parts = predicted.map((line) => /^(.*);(\w+);[01],\d{4};\w+;0,\d{4};(?:yes|no);$/.exec(line) ?? []);
   assert.deepEqual(
-    cells.map((own) => own.slice(0, 3)),
-    texts.map((text, at) => [`00${at}`, text, "'=1+1"]),
+    parts.map(([, own]) => own),
+    rows.map((row) => row.replace("=1+1", "'=1+1")),
+    csv,
   );
-  return cells.map(([, , , label = ""]) => label);
+  return parts.map(([, , label = ""]) => label);
 }

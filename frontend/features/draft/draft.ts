@@ -40,10 +40,17 @@ export interface InferredSettings {
   readonly warnings: readonly TaskWarning[];
 }
 
+/** A run whose tuned model a recipe continues. */
+export interface EarlierRun {
+  readonly id: string;
+  readonly name: string;
+}
+
 /** The state of a draft whose task a recipe generates from the user's data. */
 export interface RecipeState {
   /** The name of the added file or folder, and when it was added, in Unix milliseconds. */
   readonly data?: { readonly name: string; readonly addedAt: number } | undefined;
+  readonly earlier?: EarlierRun | undefined;
   /** What the user has chosen in the data panel, as JSON. */
   readonly choices?: object | undefined;
   /** The task file as it was last generated. Any difference from the draft's is the user's. */

@@ -4,7 +4,7 @@
  */
 import type { PickedFile } from "@dekuper/client";
 import { formatPathList } from "@dekuper/client/internal/runs";
-import { type Draft, type DraftUpdate, type RecipeState, TASK_FILE } from "./draft.ts";
+import { type Draft, type DraftUpdate, type EarlierRun, type RecipeState, TASK_FILE } from "./draft.ts";
 import { fieldOf, fieldPathsOf, isFormEditable, isJsonEqual, parseEnvField, withFields } from "./edit.ts";
 import { type PickedItem, topLevelEntriesOf } from "./picked.ts";
 
@@ -60,7 +60,8 @@ export async function withRecipeData(
 ): Promise<Draft> {
   if (picked.length === 0) return draft;
   const data = { name: formatPathList(picked.map(({ name }) => name)), addedAt: now };
-  const next = withoutCheckedData({ ...draft, recipe: { generated: draft.recipe?.generated, data } });
+  const { generated, earlier } = draft.recipe ?? {};
+  const next = withoutCheckedData({ ...draft, recipe: { generated, earlier, data } });
   const files = await Promise.all(picked.map((item) => listFiles(item, originalsFolderOf(next))));
   return { ...next, files: files.flat() };
 }
@@ -78,6 +79,9 @@ async function listFiles(item: PickedItem, folder: string): Promise<PickedFile[]
 
 export const withRecipeChoices = (draft: Draft, choices: RecipeState["choices"]): Draft =>
   withoutCheckedData({ ...draft, recipe: { ...draft.recipe, choices } });
+
+export const withEarlierRun = (draft: Draft, earlier: EarlierRun | undefined): Draft =>
+  withoutCheckedData({ ...draft, resume: undefined, recipe: { ...draft.recipe, earlier } });
 
 /** Takes over the task that a recipe has generated from checked data, and preserves the user's own settings. */
 export function withRecipeTask(

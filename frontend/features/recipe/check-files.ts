@@ -2,13 +2,20 @@
 import type { PickedFile } from "@dekuper/client";
 import type { Message } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
-import { type CheckedData, checkData, type DataSource } from "@dekuper/tune/data";
+import {
+  type Choices as Candidates,
+  type CheckedData,
+  checkData,
+  choicesIn,
+  type DataOptions,
+  type DataSource,
+} from "@dekuper/tune/data";
 import type { ReadOptions } from "./choices.ts";
 import { RowFiles } from "./row-files.ts";
 
 export interface CheckRequest {
   readonly originals: readonly PickedFile[];
-  readonly options: ReadOptions;
+  readonly options: ReadOptions & Pick<DataOptions, "earlier">;
   /** From `reserveFolder`. */
   readonly folder: string;
 }
@@ -31,6 +38,8 @@ export interface CheckOutcome {
   readonly rows?: CheckedRows;
   readonly problem?: DataProblem;
   readonly columnNames: readonly string[];
+  /** The answers that the problem could have, with their values. */
+  readonly candidates?: Candidates;
 }
 
 /** `onProgress` gets the share of the data that has been read. */
@@ -51,8 +60,9 @@ export async function checkFiles(
       problem.fault === "labels" || problem.task === "several-labels"
         ? await check({ kinds: [] }).catch((other: unknown) => other)
         : error;
-    const names = isDekuperError(listing) ? listing.details.columns : undefined;
-    return { problem, columnNames: JSON.parse(String(names ?? "[]")) };
+    if (!isDekuperError(listing)) return { problem, columnNames: [] };
+    const columnNames = JSON.parse(String(listing.details.columns ?? "[]"));
+    return { problem, columnNames, candidates: choicesIn(listing) };
   }
 }
 

@@ -24,6 +24,8 @@ export type Choices = {
   readonly goal?: Goal | undefined;
   readonly skipsBadRows?: boolean | undefined;
   readonly model?: string | undefined;
+  /** The questions about rows to which the answer is to train on them as they are. */
+  readonly declined?: readonly Question["about"][] | undefined;
 } & Omit<ReadOptions, "kinds"> & { readonly [Name in ParameterName]?: string | undefined };
 
 export interface ChoiceProps {
@@ -33,7 +35,15 @@ export interface ChoiceProps {
 
 export type ReadOptions = Pick<
   DataOptions,
-  "columns" | "kinds" | "encoding" | "format" | "sheet" | "ignore" | "where" | "combinesLabels"
+  | "columns"
+  | "kinds"
+  | "encoding"
+  | "format"
+  | "sheet"
+  | "ignore"
+  | "where"
+  | "combinesLabels"
+  | "mergesLabels"
 >;
 
 /** A goal that only a newer app knows resets the choices. The SDK validates the rest. */
@@ -43,7 +53,7 @@ export function choicesOf({ recipe }: Draft): Choices {
 }
 
 export function readOptionsOf(choices: Choices): ReadOptions {
-  const { goal, columns, encoding, format, sheet, ignore, where, combinesLabels } = choices;
+  const { goal, columns, encoding, format, sheet, ignore, where, combinesLabels, mergesLabels } = choices;
   return {
     kinds: goal && [GOALS[goal].kind],
     columns,
@@ -53,6 +63,7 @@ export function readOptionsOf(choices: Choices): ReadOptions {
     ignore,
     where,
     combinesLabels,
+    mergesLabels,
   };
 }
 
@@ -67,28 +78,31 @@ export const withGoal = ({ encoding, format, sheet }: Choices, goal: Goal): Choi
   goal,
 });
 
-export const withIgnored = (choices: Choices, columns: readonly string[]): Choices => ({
-  ...choices,
-  ignore: [...(choices.ignore ?? []), ...columns],
-});
+export const openQuestions = (questions: readonly Question[], { declined = [] }: Choices): Question[] =>
+  questions.filter(({ about }) => !declined.includes(about));
 
-/** Answers a question by using its columns. */
+/** Answers a question by going on without its remedy. */
+export const withDeclined = (choices: Choices, { about, columns }: Question): Choices =>
+  columns.length > 0
+    ? { ...choices, ignore: [...(choices.ignore ?? []), ...columns] }
+    : { ...choices, declined: [...(choices.declined ?? []), about] };
+
+/** Other columns make other rows, which may be bad or doubtful in other ways. */
+const NO_CONSENT = { skipsBadRows: false, declined: undefined } as const;
+
+/** Answers a question of the data check with its remedy. */
 export function withRemedy(choices: Choices, data: CheckedData, { remedy }: Question): Choices {
   if (remedy?.where) return { ...choices, where: remedy.where };
-  return {
-    ...choices,
-    goal: goalOf(data),
-    columns: { ...data.columns, ...remedy?.columns },
-    skipsBadRows: false,
-  };
+  if (remedy?.mergesLabels) return { ...choices, mergesLabels: true };
+  return { ...choices, goal: goalOf(data), columns: { ...data.columns, ...remedy?.columns }, ...NO_CONSENT };
 }
 
-/** Gives a column a role. If it had another, the two columns swap. Other rows may be bad now, so skipping needs new consent. */
+/** Gives a column a role. If it had another, the two columns swap. */
 export function withRole(choices: Choices, role: Role, column: string | undefined): Choices {
   const { columns = {} } = choices;
   const swapped = Object.entries(columns).map(([other, name]) => [
     other,
     name && name === column ? columns[role] : name,
   ]);
-  return { ...choices, columns: { ...Object.fromEntries(swapped), [role]: column }, skipsBadRows: false };
+  return { ...choices, columns: { ...Object.fromEntries(swapped), [role]: column }, ...NO_CONSENT };
 }

@@ -1,7 +1,8 @@
-import { type CheckedData, excerpt, isTemplate } from "@dekuper/tune/data";
+import { type Candidate, type CheckedData, isTemplate } from "@dekuper/tune/data";
 import { SelectField } from "../../ui/field.tsx";
 import { type ChoiceProps, GOALS, type Goal, goalOf, type Role, withGoal, withRole } from "./choices.ts";
 import { SettledField } from "./data-reading.tsx";
+import { titleOf } from "./reading-fields.tsx";
 import styles from "./recipe.module.css";
 
 const ROLE_LABELS: Readonly<Record<Role, string>> = {
@@ -20,10 +21,15 @@ const COMBINABLE: readonly Role[] = ["text", "prompt", "answer", "system"];
 /** Shows which column plays which role, and lets the user change that. */
 export function ColumnRoles({
   names,
+  candidates = [],
   data,
   choices,
   choose,
-}: ChoiceProps & { names: readonly string[]; data: CheckedData | undefined }) {
+}: ChoiceProps & {
+  names: readonly string[];
+  candidates: readonly Candidate[] | undefined;
+  data: CheckedData | undefined;
+}) {
   const goal = choices.goal ?? (data && goalOf(data)) ?? "classify";
   const columns = data?.columns ?? choices.columns ?? {};
   const { needs, allows } = GOALS[goal];
@@ -55,7 +61,7 @@ export function ColumnRoles({
         </option>
         {[...new Set([...options, column])].filter(Boolean).map((name) => (
           <option key={name} value={name}>
-            {excerpt(name)}
+            {titleOf(candidates.find((one) => one.name === name) ?? { name, values: [] })}
           </option>
         ))}
         {COMBINABLE.includes(role) && options.length > needs.length && (

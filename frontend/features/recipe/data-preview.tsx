@@ -23,8 +23,12 @@ const TITLES = {
   "labelled-images": ["Image", "Label"],
 } as const;
 
-/** The first rows as the recipe will read them, with the counts of rows and labels. */
-export function DataPreview({ data, files }: CheckedRows) {
+/** The first rows as the recipe will read them, with the counts of rows and labels. `lengthLimit` is in tokens. */
+export function DataPreview({
+  data,
+  files,
+  lengthLimit,
+}: CheckedRows & { lengthLimit?: number | undefined }) {
   const { kind, rows, labels, preview, ownSplit, excluded, language, unusedColumns, questions } = data;
   const warnings = data.warnings.filter((warning) => !questions.some(({ message }) => message === warning));
   const [first] = preview;
@@ -46,7 +50,7 @@ export function DataPreview({ data, files }: CheckedRows) {
         {isForeign(language) && ` The text is ${describeLanguage(language)}.`}
         {unusedColumns.length > 0 && ` The model does not see ${quotedList(unusedColumns)}.`}
       </p>
-      {!images && <Example row={first} />}
+      {!images && <Example parts={exampleOf(first, lengthLimit)} />}
       {labels.length > 0 && (
         <ul className={`row ${styles.labels}`} aria-label="Labels">
           {labels.slice(0, LISTED_LABELS).map(({ label, rows }) => (
@@ -68,13 +72,13 @@ export function DataPreview({ data, files }: CheckedRows) {
   );
 }
 
-function Example({ row }: { row: CheckedData["preview"][number] }) {
+function Example({ parts }: { parts: ReturnType<typeof exampleOf> }) {
   return (
     <figure className={example.example} aria-label="Example">
       <figcaption>The first row, as the model will see it</figcaption>
       <dl tabIndex={0}>
-        {[...exampleOf(row).entries()].map(([at, { name, text, isLearned }]) => (
-          <div key={at} data-learned={isLearned}>
+        {[...parts.entries()].map(([at, { name, text, isLearned, isCut }]) => (
+          <div key={at} data-learned={isLearned} data-cut={isCut}>
             <dt>{isLearned ? `${name}, which the model learns` : name}</dt>
             <dd dir="auto">{text}</dd>
           </div>

@@ -1,32 +1,52 @@
-import { type CheckedData, excerpt, type Question } from "@dekuper/tune/data";
+import { excerpt, type Question } from "@dekuper/tune/data";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { type ChoiceProps, withIgnored, withRemedy } from "./choices.ts";
+import { type ChoiceProps, withDeclined } from "./choices.ts";
+import styles from "./recipe.module.css";
 
-function answersTo({ about, columns, remedy }: Question): { use: string | undefined; ignore: string } {
+function answersTo({ about, columns, remedy }: Question): { use: string | undefined; decline: string } {
   const them = columns.length === 1 ? "it" : "them";
-  if (about === "rating")
-    return { use: remedy && "Train on the good answers only", ignore: "Train on all answers" };
-  if (about === "label") return { use: `Use ${excerpt(columns[0] ?? "")}`, ignore: "Keep the labels" };
-  return { use: remedy && `Show ${them} to the model`, ignore: `Leave ${them} out` };
+  switch (about) {
+    case "rating":
+      return { use: "Train on the good answers only", decline: "Train on all answers" };
+    case "label":
+      return { use: `Use ${excerpt(columns[0] ?? "")}`, decline: "Keep the labels" };
+    case "similar-labels":
+      return { use: "Make them one label", decline: "Keep them apart" };
+    case "conflicting-labels":
+      return { use: undefined, decline: "Train on these labels anyway" };
+    case "long-rows": {
+      const use = remedy?.maxLength
+        ? `Read up to ${remedy.maxLength.toLocaleString("en")} tokens`
+        : "Use a model that reads more";
+      return { use, decline: "Cut them off" };
+    }
+    default:
+      return { use: `Show ${them} to the model`, decline: `Leave ${them} out` };
+  }
 }
 
-/** Asks about the columns that could change a row's meaning. Nothing can be ordered until all have an answer. */
-export function DataQuestions({ data, choose }: ChoiceProps & { data: CheckedData }) {
-  return data.questions.map((question) => {
-    const { use, ignore } = answersTo(question);
+/** Asks about whatever could change a row's meaning. Nothing can be ordered until all questions have an answer. */
+export function DataQuestions({
+  questions,
+  choose,
+  onRemedy,
+}: Pick<ChoiceProps, "choose"> & { questions: readonly Question[]; onRemedy: (question: Question) => void }) {
+  return questions.map((question) => {
+    const { use, decline } = answersTo(question);
     return (
       <Notice key={question.about} tone="warning" alert>
-        <p>{question.message}</p>
+        <p className={styles.lines}>{question.message}</p>
         <div className="row">
-          {use && (
-            <Button size="small" onClick={() => choose((now) => withRemedy(now, data, question))}>
+          {use && question.remedy && (
+            <Button size="small" onClick={() => onRemedy(question)}>
               {use}
             </Button>
           )}
-          <Button size="small" onClick={() => choose((now) => withIgnored(now, question.columns))}>
-            {ignore}
+          <Button size="small" onClick={() => choose((now) => withDeclined(now, question))}>
+            {decline}
           </Button>
+          {question.about === "conflicting-labels" && "or correct the data and add it again."}
         </div>
       </Notice>
     );

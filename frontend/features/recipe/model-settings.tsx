@@ -1,5 +1,11 @@
 import { isDekuperError } from "@dekuper/protocol";
-import { PARAMETER_NAMES, type ParameterName, RECIPE_PARAMETERS, recipeFor } from "@dekuper/tune/recipes";
+import {
+  PARAMETER_NAMES,
+  type ParameterName,
+  RECIPE_PARAMETERS,
+  recipeFor,
+  type StartModel,
+} from "@dekuper/tune/recipes";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -8,20 +14,23 @@ import { Notice } from "../../ui/notice.tsx";
 import type { RecipePanelProps } from "../draft/recipe.ts";
 import type { CheckedRows } from "./check-files.ts";
 import type { ChoiceProps } from "./choices.ts";
+import { DataPreview } from "./data-preview.tsx";
+import { DataQuestions } from "./data-questions.tsx";
 import { ModelChoices } from "./model-choices.tsx";
 import styles from "./recipe.module.css";
 import { useRecipeTask } from "./use-recipe-task.ts";
 
 const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
 
-/** The base model and the recipe's parameters. An empty field shows its default. */
+/** The rows as the model will read them, that model, and the recipe's parameters. An empty field shows its default. */
 export function ModelSettings({
   rows,
+  start,
   choices,
   choose,
   ...panel
-}: RecipePanelProps & ChoiceProps & { rows: CheckedRows }) {
-  const { plan, conflicts, error, retry } = useRecipeTask(panel, rows);
+}: RecipePanelProps & ChoiceProps & { rows: CheckedRows; start: StartModel | undefined }) {
+  const { plan, conflicts, questions, error, retry } = useRecipeTask(panel, rows, start);
   const recipe = recipeFor(rows.data.kind, rows.data.language);
   const names = PARAMETER_NAMES.filter((name) => name in recipe.defaults);
   // The draft changes asynchronously, which would move the caret.
@@ -31,7 +40,9 @@ export function ModelSettings({
     setTyped({ ...typed, [name]: text });
     choose((now) => ({ ...now, [name]: text }));
   };
-  const wrongField = isDekuperError(error) && !error.retryable ? error.details.field : undefined;
+  const field = isDekuperError(error) && !error.retryable ? error.details.field : undefined;
+  // An earlier run's model has no field that could show its fault.
+  const wrongField = start && field === "model" ? undefined : field;
   const hasLookupFailed = isDekuperError(error) && error.details.field === "model";
   const control = (name: ParameterName | "model") => ({
     value: typed[name] ?? "",
@@ -42,8 +53,8 @@ export function ModelSettings({
   const why = plan?.isSmallDefault
     ? " The default is small, because this run has no real GPU for a larger one."
     : "";
-  return (
-    <div className={styles.part}>
+  const modelFields = (
+    <>
       <TextField
         label="Base model"
         placeholder={plan?.model.id}
@@ -67,39 +78,57 @@ export function ModelSettings({
           </Button>
         </div>
       )}
-      {error && wrongField === undefined && <ErrorNotice error={error} onRetry={retry} />}
-      {plan?.warnings.map((warning) => (
-        <Notice key={warning} tone="warning">
-          {warning}
-        </Notice>
-      ))}
-      <details open={startsOpen}>
-        <summary>Training settings</summary>
-        <div className={styles.fields}>
-          {names.map((name) => (
-            <TextField
-              key={name}
-              label={capitalized(RECIPE_PARAMETERS[name].title)}
-              hint={capitalized(RECIPE_PARAMETERS[name].about)}
-              inputMode={RECIPE_PARAMETERS[name].type === "integer" ? "numeric" : "text"}
-              placeholder={plan?.parameters[name]?.toString()}
-              {...control(name)}
-            />
-          ))}
-        </div>
-      </details>
-      {conflicts.length > 0 && (
-        <Notice tone="bad" alert>
-          <div className="row spread">
-            <p>
-              The run cannot be resumed after a change of its {new Intl.ListFormat("en").format(conflicts)}.
-            </p>
-            <Button size="small" onClick={() => void panel.change((now) => ({ ...now, resume: undefined }))}>
-              Start from the base model
-            </Button>
+    </>
+  );
+  return (
+    <>
+      <DataPreview {...rows} lengthLimit={plan?.lengthLimit} />
+      <div className={styles.part}>
+        <DataQuestions
+          questions={questions}
+          choose={choose}
+          onRemedy={({ remedy }) =>
+            remedy?.model ? set("model", remedy.model) : set("maxLength", String(remedy?.maxLength))
+          }
+        />
+        {start === undefined && modelFields}
+        {error && wrongField === undefined && <ErrorNotice error={error} onRetry={retry} />}
+        {plan?.warnings.map((warning) => (
+          <Notice key={warning} tone="warning">
+            {warning}
+          </Notice>
+        ))}
+        <details open={startsOpen}>
+          <summary>Training settings</summary>
+          <div className={styles.fields}>
+            {names.map((name) => (
+              <TextField
+                key={name}
+                label={capitalized(RECIPE_PARAMETERS[name].title)}
+                hint={capitalized(RECIPE_PARAMETERS[name].about)}
+                inputMode={RECIPE_PARAMETERS[name].type === "integer" ? "numeric" : "text"}
+                placeholder={plan?.parameters[name]?.toString()}
+                {...control(name)}
+              />
+            ))}
           </div>
-        </Notice>
-      )}
-    </div>
+        </details>
+        {conflicts.length > 0 && (
+          <Notice tone="bad" alert>
+            <div className="row spread">
+              <p>
+                The run cannot be resumed after a change of its {new Intl.ListFormat("en").format(conflicts)}.
+              </p>
+              <Button
+                size="small"
+                onClick={() => void panel.change((now) => ({ ...now, resume: undefined }))}
+              >
+                Start from the base model
+              </Button>
+            </div>
+          </Notice>
+        )}
+      </div>
+    </>
   );
 }

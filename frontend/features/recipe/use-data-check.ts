@@ -1,4 +1,5 @@
 import type { PickedFile } from "@dekuper/client";
+import type { StartModel } from "@dekuper/tune/recipes";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import type { Draft } from "../draft/draft.ts";
@@ -40,12 +41,13 @@ async function checkInWorker(
 }
 
 /** Checks a draft's data, and starts over when the data or the way to read it changes. */
-export function useDataCheck(draft: Draft, originals: readonly PickedFile[]) {
+export function useDataCheck(draft: Draft, originals: readonly PickedFile[], start: StartModel | undefined) {
   const [percent, setPercent] = useState(0);
   const options = readOptionsOf(choicesOf(draft));
   const { data, error, isFetching, refetch } = useQuery({
-    queryKey: ["data check", draft.recipe?.data, options],
-    queryFn: ({ signal }) => checkInWorker({ originals, options }, setPercent, signal),
+    queryKey: ["data check", draft.recipe?.data, options, start?.version],
+    queryFn: ({ signal }) =>
+      checkInWorker({ originals, options: { ...options, earlier: start?.earlier } }, setPercent, signal),
     staleTime: "static",
     structuralSharing: false,
     networkMode: "always",

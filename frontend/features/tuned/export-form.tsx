@@ -6,19 +6,18 @@ import { SelectField } from "../../ui/field.tsx";
 import { FollowUpOrder } from "./follow-up-order.tsx";
 import { draftOfFollowUp } from "./use-follow-up.ts";
 
-/** By quantization. Merged weights have none. */
-const TITLES = {
-  q8_0: "GGUF, 8 bits: Ollama, llama.cpp",
-  q4_k_m: "GGUF, 4 bits: smaller, less exact",
-  "": "Merged: vLLM, Transformers",
+/** Only an export without a chosen quantization is tried again with more bits. */
+const FORMATS = {
+  gguf: { title: "GGUF, 8 bits or more: Ollama, llama.cpp", order: { format: "gguf" } },
+  q4_k_m: { title: "GGUF, 4 bits: smaller, less exact", order: { quantization: "q4_k_m" } },
+  merged: { title: "Merged: vLLM, Transformers", order: { format: "merged" } },
 } as const;
 
 export function ExportForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: () => void }) {
-  const [quantization, setQuantization] = useState("q8_0");
+  const [format, setFormat] = useState<keyof typeof FORMATS>("gguf");
   const { data: draft, error } = useQuery({
-    queryKey: ["export task", tuned.id, quantization],
-    queryFn: async () =>
-      draftOfFollowUp(await exportTaskOf(tuned, { quantization: quantization || undefined })),
+    queryKey: ["export task", tuned.id, format],
+    queryFn: async () => draftOfFollowUp(await exportTaskOf(tuned, FORMATS[format].order)),
     staleTime: "static",
     structuralSharing: false,
     gcTime: 0,
@@ -29,10 +28,10 @@ export function ExportForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: () 
       <SelectField
         label="Format"
         hint="The run scores the exported files on the held-out rows, beside the tuned model."
-        value={quantization}
-        onChange={({ target: { value } }) => setQuantization(value)}
+        value={format}
+        onChange={({ target: { value } }) => setFormat(value as keyof typeof FORMATS)}
       >
-        {Object.entries(TITLES).map(([value, title]) => (
+        {Object.entries(FORMATS).map(([value, { title }]) => (
           <option key={value} value={value}>
             {title}
           </option>

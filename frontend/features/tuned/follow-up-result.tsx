@@ -2,6 +2,7 @@
 import { OUTPUT_PREFIX } from "@dekuper/client/internal/results";
 import {
   describeAgreement,
+  describePredictScores,
   EXPORT_VERDICTS,
   type ExportReport,
   exportUsageOf,
@@ -36,8 +37,8 @@ export function FollowUpResult(shown: RunSectionProps) {
   const paths = [predictReport, exportReport, system].filter((wanted) =>
     view.files.some(({ path, size }) => OUTPUT_PREFIX + path === wanted && size <= MAX_FILE_BYTES),
   );
-  const isReadable =
-    paths.length > 0 && view.status?.result?.statement.outcome === "Success" && !view.isDeleted;
+  const outcome = view.status?.result?.statement.outcome;
+  const isReadable = paths.length > 0 && outcome !== undefined && !view.isDeleted;
   const { data, error, refetch } = useQuery({
     queryKey: ["follow-up result", idOf(run), paths],
     queryFn: watch && isReadable ? () => readTexts(outputSourceOf(watch), paths, MAX_FILE_BYTES) : skipToken,
@@ -46,9 +47,10 @@ export function FollowUpResult(shown: RunSectionProps) {
   });
   if (error) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   const predictions = parsePredictReport(data?.get(predictReport) ?? "");
-  if (predictions) return <Predictions report={predictions} {...shown} />;
+  if (predictions && outcome === "Success") return <Predictions report={predictions} {...shown} />;
   const report = parseExportReport(data?.get(exportReport) ?? "");
-  return report ? (
+  // An export that answers differently fails, and its scores say why.
+  return report && (outcome === "Success" || report.verdict === "different") ? (
     <Export report={report} usage={exportUsageOf(report, exported, data?.get(system))} />
   ) : null;
 }
@@ -73,6 +75,7 @@ function Predictions({ report, run, view }: RunSectionProps & { report: PredictR
             Download the CSV file
           </Button>
         </div>
+        {report.scores && <p>The model has {describePredictScores(report)}.</p>}
         <Warnings warnings={predictWarningsOf(report)} />
         {error && error.name !== "AbortError" && <ErrorNotice error={error} />}
       </Card>

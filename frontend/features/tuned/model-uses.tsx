@@ -1,11 +1,16 @@
 import { isClassifier, RECIPE_RESULT, type RecipeReport, usageOf } from "@dekuper/tune/recipes";
+import { useMutation } from "@tanstack/react-query";
 import dynamic from "next/dynamic";
+import Router from "next/router";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { CopyButton } from "../../ui/copy.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
+import { EXAMPLES } from "../draft/examples.ts";
+import { saveImportedDraft } from "../draft/kept-drafts.ts";
+import { withEarlierRun } from "../draft/recipe.ts";
 import styles from "../recipe/recipe.module.css";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { useTunedRun } from "./use-follow-up.ts";
@@ -13,11 +18,18 @@ import { useTunedRun } from "./use-follow-up.ts";
 const PredictForm = dynamic(async () => (await import("./predict-form.tsx")).PredictForm);
 const ExportForm = dynamic(async () => (await import("./export-form.tsx")).ExportForm);
 
-/** The ways on from a tuned model: a run that predicts, a run that exports, and the Python that loads it. */
+/** The ways on from a tuned model: a run that predicts, exports or trains it further, and the Python that loads it. */
 export function ModelUses({ kind, ...shown }: RunSectionProps & Pick<RecipeReport, "kind">) {
   const { data: tuned, error, refetch } = useTunedRun(shown);
   const [opened, setOpened] = useState<"predict" | "export">();
   const close = (): void => setOpened(undefined);
+  const training = useMutation({
+    mutationFn: async () => {
+      const { id, name } = shown.run;
+      await saveImportedDraft(withEarlierRun(EXAMPLES["Fine-tune"], { id, name }));
+      await Router.push("/submit");
+    },
+  });
   const titles = {
     predict: isClassifier({ kind }) ? "Label a new file" : "Answer a new file",
     export: "Export the model",
@@ -31,8 +43,10 @@ export function ModelUses({ kind, ...shown }: RunSectionProps & Pick<RecipeRepor
         <div className="row">
           <Button onClick={() => setOpened("predict")}>{titles.predict}</Button>
           {!isClassifier({ kind }) && <Button onClick={() => setOpened("export")}>{titles.export}</Button>}
+          <Button onClick={() => training.mutate()}>Train it on more data</Button>
         </div>
       )}
+      {training.error && <ErrorNotice error={training.error} />}
       <div className="row spread">
         <p className="muted">To load it yourself, download the result, and run this Python in its folder.</p>
         <CopyButton label="Copy" text={() => usage} />

@@ -1,88 +1,32 @@
-import type { PickedFile } from "@dekuper/client";
 import { isDekuperError } from "@dekuper/protocol";
 import { excerpt, quotedList } from "@dekuper/tune/data";
-import { predictTaskOf, type TunedRun, writePredictionRows } from "@dekuper/tune/recipes";
-import { useMutation } from "@tanstack/react-query";
-import { useState } from "react";
+import type { PredictionRows, TunedRun } from "@dekuper/tune/recipes";
+import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
+import { hintForApp } from "../../ui/describe-error.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { SelectField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { type PickedItem, topLevelEntriesOf } from "../draft/picked.ts";
 import { FilePicker } from "../draft/picker.tsx";
+import { CandidateField, EncodingField, LayoutField } from "../recipe/reading-fields.tsx";
 import styles from "../recipe/recipe.module.css";
-import { deleteUnreservedFolders, RowFiles, reserveFolder } from "../recipe/row-files.ts";
 import { FollowUpOrder } from "./follow-up-order.tsx";
-import { draftOfFollowUp } from "./use-follow-up.ts";
+import { type PredictChoices, usePredictionRows } from "./use-prediction-rows.ts";
 
 const EXAMPLE_LENGTH = 300;
+/** The faults that one of the form's selects answers. */
+const QUESTIONS: readonly unknown[] = ["columns", "sheet", "encoding"];
 
-interface Choice {
-  readonly picked: Promise<PickedItem[]>;
-  /** The column with the model's input, if it is not the one of the training. */
-  readonly column?: string;
-}
-
-async function filesOf(item: PickedItem, folder = ""): Promise<PickedFile[]> {
-  const path = folder + item.name;
-  if (typeof item.content === "function") return [{ path, blob: await item.content() }];
-  const entries = await topLevelEntriesOf(item);
-  return (await Promise.all(entries.map(([name, content]) => filesOf({ name, content }, `${path}/`)))).flat();
-}
-
-async function prepare(tuned: TunedRun, { picked, column }: Choice) {
-  const items = await picked;
-  const files = (await Promise.all(items.map((item) => filesOf(item)))).flat();
-  const [only] = files;
-  const source =
-    only && files.length === 1
-      ? { name: only.path, content: only.blob }
-      : { files: files.map(({ path, blob }) => ({ path, open: () => blob })) };
-  await deleteUnreservedFolders();
-  // An order may use the rows for as long as the tab is open.
-  const { folder, release } = await reserveFolder();
-  try {
-    const written = new RowFiles(folder);
-    const rows = await writePredictionRows(source, tuned, {
-      columns: { [tuned.kind === "chat" ? "prompt" : "text"]: column },
-      append: (path, content) => written.append(path, content),
-    });
-    const draft = draftOfFollowUp(await predictTaskOf(tuned, { rows }), await written.finish());
-    return {
-      name: quotedList(
-        items.map(({ name }) => name),
-        3,
-      ),
-      rows,
-      draft,
-    };
-  } catch (error) {
-    release();
-    throw error;
-  }
-}
+type Reading = ReturnType<typeof usePredictionRows>;
 
 /** Reads a new file in the browser, shows what the model will get, and orders the predictions. */
 export function PredictForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: () => void }) {
-  const [columns, setColumns] = useState<readonly string[]>([]);
-  const { mutate, data, error, variables, isPending } = useMutation({
-    mutationFn: (choice: Choice) => prepare(tuned, choice),
-    onError: (problem) => {
-      if (isDekuperError(problem) && problem.details.columns)
-        setColumns(JSON.parse(String(problem.details.columns)));
-    },
-    networkMode: "always",
-  });
-  const pick = (picked: Choice["picked"]): void => {
-    setColumns([]);
-    mutate({ picked });
-  };
-  const lacksColumn = isDekuperError(error) && error.details.columns !== undefined;
-  const example = data?.rows.example;
+  const reading = usePredictionRows(tuned);
+  const { read, choices, data, error, isPending } = reading;
+  const pick = (picked: PredictChoices["picked"]): void => read({ picked });
   return (
     <div className="stack">
       <p className="muted">
-        The result has every row with all of its columns, so the provider gets those columns too.
+        The result is your file with columns added, so the provider gets all of its columns.
       </p>
       <div className="row">
         <FilePicker label="Choose a file" isFolder={false} usesHandles={false} onPick={pick} />
@@ -90,47 +34,121 @@ export function PredictForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: ()
           <FilePicker label="Choose a folder" isFolder usesHandles={false} onPick={pick} />
         )}
       </div>
-      {columns.length > 0 && variables && (
-        <SelectField
-          label="Input column"
-          hint="The file lacks the column on which the model was trained."
-          value={variables.column ?? ""}
-          onChange={({ target: { value } }) => mutate({ ...variables, column: value })}
-        >
-          <option value="" disabled>
-            Choose
-          </option>
-          {columns.map((name) => (
-            <option key={name} value={name}>
-              {excerpt(name)}
-            </option>
-          ))}
-        </SelectField>
-      )}
+      {choices && <ReadingFields {...reading} kind={tuned.kind} choices={choices} />}
       {isPending && <p role="status">Reading the rows.</p>}
-      {error && !lacksColumn && <ErrorNotice error={error} />}
-      {data && example && (
-        <>
-          <p role="status">
-            {data.name} has {counted(data.rows.rows, "row")}, and gets {quotedList(data.rows.added)}. The
-            model's first input:
-          </p>
-          <pre className={styles.code}>
-            {("text" in example
-              ? [example.text]
-              : example.messages.map((turn) => `${turn.role}: ${turn.content}`)
-            )
-              .map((line) => excerpt(line, EXAMPLE_LENGTH))
-              .join("\n")}
-          </pre>
-          {data.rows.warnings.length > 0 && (
-            <Notice tone="warning">
-              <p className={styles.lines}>{data.rows.warnings.join("\n")}</p>
-            </Notice>
-          )}
-        </>
-      )}
+      {error && choices && <Problem error={error} onSkip={() => read({ ...choices, skipBadRows: true })} />}
+      {data && <Preview {...data} />}
       <FollowUpOrder draft={data?.draft} onPlaced={onPlaced} />
     </div>
+  );
+}
+
+/** Each select shows what was chosen, or else what the reader has taken. */
+function ReadingFields({
+  kind,
+  choices,
+  read,
+  offered: { columns = [], sheets = [], encodings, isText = sheets.length === 0 },
+  data,
+}: Reading & Pick<TunedRun, "kind"> & { choices: PredictChoices }) {
+  const { picked, sheet, encoding, format } = choices;
+  const used = { ...data?.rows.used, ...choices.columns };
+  const chooseInput = (column: string | undefined): void => {
+    // A conversation is a list, which a table's cell holds as JSON.
+    const isList = columns.some(({ name, values }) => name === column && /^\[\s*\{/.test(values[0] ?? ""));
+    const role = kind !== "chat" ? "text" : isList ? "messages" : "prompt";
+    read({ ...choices, columns: { [role]: column, ...(choices.columns?.label && { label: used.label }) } });
+  };
+  const hasTexts = kind !== "labelled-images";
+  return (
+    <div className={styles.fields}>
+      {(sheets.length > 1 || sheet) && (
+        <CandidateField
+          label="Sheet"
+          unset="Choose"
+          candidates={sheets}
+          value={sheet ?? data?.rows.sheet}
+          onChoose={(name) => read({ picked, sheet: name })}
+        />
+      )}
+      {columns.length > 0 && (
+        <CandidateField
+          label="Input column"
+          unset={data ? "Automatic" : "Choose"}
+          candidates={columns}
+          value={choices.columns?.prompt ?? used.messages ?? used.prompt ?? used.text}
+          onChoose={chooseInput}
+        />
+      )}
+      {kind === "labelled-text" && columns.length > 1 && (
+        <CandidateField
+          label="True labels"
+          unset={used.label ? "Automatic" : "None"}
+          candidates={columns}
+          value={used.label}
+          onChoose={(label) => read({ ...choices, columns: { ...choices.columns, label } })}
+        />
+      )}
+      {(hasTexts ? isText : encodings) && (
+        <EncodingField
+          candidates={encodings}
+          value={encoding ?? data?.rows.encoding}
+          onChoose={(name) => read({ picked, format, encoding: name })}
+        />
+      )}
+      {hasTexts && (
+        <LayoutField
+          hasProse={false}
+          value={format}
+          onChoose={(name) => read({ picked, sheet, encoding, format: name })}
+        />
+      )}
+    </div>
+  );
+}
+
+function Problem({ error, onSkip }: { error: Error; onSkip: () => void }) {
+  if (!isDekuperError(error, "DATA_INVALID")) return <ErrorNotice error={error} />;
+  const { fault } = error.details;
+  return (
+    <Notice tone={QUESTIONS.includes(fault) ? "info" : "bad"} alert>
+      <p className={styles.lines}>
+        {error.message}
+        {error.message.includes("\n") ? "\n" : " "}
+        {hintForApp(error.parts.hint)}
+      </p>
+      {fault === "bad-rows" && (
+        <div>
+          <Button size="small" onClick={onSkip}>
+            Leave them without a prediction
+          </Button>
+        </div>
+      )}
+    </Notice>
+  );
+}
+
+function Preview({
+  name,
+  rows: { rows, added, labelled, example, warnings },
+}: {
+  name: string;
+  rows: PredictionRows;
+}) {
+  const lines =
+    "text" in example ? [example.text] : example.messages.map(({ role, content }) => `${role}: ${content}`);
+  return (
+    <>
+      <p role="status">
+        {name} has {counted(rows, "row")}, and gets {quotedList(added)}.
+        {labelled > 0 && ` The model is scored on ${counted(labelled, "true label")}.`} The first input is:
+      </p>
+      <pre className={styles.code}>{lines.map((line) => excerpt(line, EXAMPLE_LENGTH)).join("\n")}</pre>
+      {warnings.length > 0 && (
+        <Notice tone="warning">
+          <p className={styles.lines}>{warnings.join("\n")}</p>
+        </Notice>
+      )}
+    </>
   );
 }

@@ -9,6 +9,7 @@ import { sized } from "../../../test/kit/sizes.ts";
 import { until } from "../../../test/kit/until.ts";
 import { CHROMIUM } from "../../../test/lib/needs.ts";
 import { CHROMIUM_FLAGS, chromiumEnvironment, type Locator, looksRight, type Page } from "../browser.ts";
+import { summaryWorkbook, ticketLines } from "../data-files.ts";
 import { addData, dataPanelOf, draftTaskOf, explained, serveHub } from "../data-panel.ts";
 import { chooseStart } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
@@ -171,6 +172,102 @@ it(
     await example.getByText("B: even 0").waitFor();
     assert.equal(await field(page, "Prompt template").inputValue(), "{question}\\n{options}");
     await untilPriced(page);
+  }),
+);
+
+it(
+  "names a web page, asks for a workbook's sheet, and reads odd columns as their owner sees them",
+  inPanel(async (page, panel) => {
+    const paragraphs = lines(40, (at) => `<p>Please sign in, or ask for help ${at}</p>`);
+    for (const name of ["page.csv", "report.xls"]) {
+      await addData(page, name, `<!DOCTYPE html>\n<html>\n<body>\n${paragraphs}</body>\n</html>\n`);
+      await panel.getByRole("heading", { name }).waitFor();
+      await panel.getByText("is a web page").waitFor();
+      await assertBlocked(page);
+    }
+
+    await addData(page, "summary.xlsx", await summaryWorkbook());
+    await panel.getByText("It is unclear which sheet to read").waitFor();
+    await assertBlocked(page);
+    await looksRight(page, "recipe-sheet");
+    await field(page, "Sheet").selectOption({ label: "Tickets: Request, Team" });
+    await field(page, "Text column").selectOption("Request");
+    await field(page, "Label column").selectOption("Team");
+    await untilPriced(page);
+    await field(page, "Sheet").selectOption("Summary");
+    await field(page, "Text column").getByText("Month").waitFor({ state: "attached" });
+    await assertBlocked(page);
+
+    const noted = ticketLines(30).replaceAll("\n", ",\n").replace(",\n", ",check this\n");
+    await addData(page, "notes.csv", `text,label,\n${noted}`);
+    await panel.getByText(/24 rows to train on.*does not see "3"/).waitFor();
+
+    await addData(
+      page,
+      "unlabelled.csv",
+      `text,Team\n${lines(30, (at) => `Order ${at} is loud${at ? "" : "; very"},`)}`,
+    );
+    await panel.getByRole("heading", { name: "unlabelled.csv" }).waitFor();
+    await panel.getByText(/nothing in "Team"/).waitFor();
+    await field(page, "Text column").selectOption("text");
+    await field(page, "Label column").selectOption("Team");
+    await panel.getByText(/30 rows cannot be used.*the label is empty/s).waitFor();
+    await assertBlocked(page);
+  }),
+);
+
+it(
+  "asks about spreadsheet errors, doubtful labels and long texts, and takes either answer",
+  inPanel(async (page, panel) => {
+    const labels = panel.getByRole("list", { name: "Labels" }).getByRole("listitem");
+    const add = (name: string, more: string) => addData(page, name, `text,label\n${ticketLines(30)}${more}`);
+    await add(
+      "errors.csv",
+      lines(6, (at) => `Lookup ${at} has failed,#N/A`),
+    );
+    await panel.getByText('the label is the spreadsheet error "#N/A"').waitFor();
+    await assertBlocked(page);
+    await button(page, "Continue without them").click();
+    await untilPriced(page);
+    assert.equal(await labels.count(), 3);
+
+    await add("conflict.csv", ticketLines(12).replace(/,\w+$/gm, ",Sales"));
+    await button(page, "Train on these labels anyway").waitFor();
+    await assertBlocked(page);
+    await looksRight(page, "recipe-conflict");
+    await button(page, "Train on these labels anyway").click();
+    await untilPriced(page);
+    await page.reload();
+    await untilPriced(page);
+
+    await add(
+      "case.csv",
+      lines(10, (at) => `Invoice ${at} is wrong,billing`),
+    );
+    await button(page, "Keep them apart").waitFor();
+    await assertBlocked(page);
+    await button(page, "Make them one label").click();
+    await untilPriced(page);
+    assert.deepEqual(await labels.allTextContents(), ["Billing 20", "Repair 10", "Shipping 10"]);
+
+    await addData(
+      page,
+      "long.csv",
+      `text,label\n${ticketLines(30).replaceAll("My", "So it goes on. ".repeat(200))}`,
+    );
+    await panel.getByRole("figure", { name: "Example" }).getByText("cut off").waitFor();
+    await assertBlocked(page);
+    await looksRight(page, "recipe-long");
+    await button(page, "Cut them off").click();
+    await untilPriced(page);
+    await addData(
+      page,
+      "longer.csv",
+      `text,label\n${ticketLines(30).replaceAll("My", "So it goes on. ".repeat(210))}`,
+    );
+    await button(page, "Use a model that reads more").click();
+    await untilPriced(page);
+    assert.ok(Number((await draftTaskOf(page)).env.MAX_LENGTH) > 1_000);
   }),
 );
 

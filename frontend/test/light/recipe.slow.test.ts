@@ -5,11 +5,13 @@ import { join } from "node:path";
 import { after, it } from "node:test";
 import { MAX_COPY_BYTES } from "../../../packages/client/src/run/memory/copies.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { checkData, type DataOptions } from "../../../packages/tune/src/dataset/check.ts";
 import { loseProvider } from "../../../test/kit/faults.ts";
 import { HOLD } from "../../../test/kit/tasks.ts";
 import { until } from "../../../test/kit/until.ts";
 import { looksRight, type Page } from "../browser.ts";
-import { dataPanelOf, draftTaskOf } from "../data-panel.ts";
+import { latin1, monthsWorkbook, ticketLines } from "../data-files.ts";
+import { addData, dataPanelOf, draftTaskOf } from "../data-panel.ts";
 import { logs, setTaskFields } from "../form-page.ts";
 import { labelNewFile } from "../label-file.ts";
 import {
@@ -56,7 +58,7 @@ const backedUpBytes = (page: Page): Promise<number> =>
 const untilBackedUp = (page: Page, moreThanBytes: number): Promise<unknown> =>
   until("the backup of a checkpoint", async () => (await backedUpBytes(page)) > moreThanBytes);
 
-it("a default run on the sample outlasts its first backup without a warning, and labels a new file", (t) =>
+it("a default run on the sample outlasts its first backup without a warning, labels a new file, and is trained further", (t) =>
   visit(async (page, user) => {
     await page.goto(url);
     await page.evaluate(WATCH_ALARMS);
@@ -85,12 +87,41 @@ it("a default run on the sample outlasts its first backup without a warning, and
       .waitFor();
     await until("the backup is deleted", async () => (await backedUpBytes(page)) === 0);
 
-    const labels = await labelNewFile(page, ["I was charged twice this month", "My parcel has not arrived"]);
-    assert.deepEqual(labels, ["Billing", "Delivery"]);
+    const tuneUrl = page.url();
+    const labelled = { "I was charged twice this month": "Billing", "My parcel has not arrived": "Delivery" };
+    assert.deepEqual(await labelNewFile(page, labelled), Object.values(labelled));
     // The only warning is about the formulas that this file has on purpose.
     assert.deepEqual(await page.evaluate("[...alarms]"), [
       "In the CSV file, an apostrophe keeps 2 cells from becoming a formula. The JSONL file has the exact values.",
     ]);
+
+    await page.goto(tuneUrl);
+    await button(page, "Train it on more data").click();
+    await page.getByText("The training continues the model of").waitFor();
+    const months = [
+      "January",
+      "February",
+      "March",
+      "April",
+      "May",
+      "June",
+      "July",
+      "August",
+      "October",
+      "December",
+    ];
+    const more = months.flatMap((month) => [
+      `I was charged twice in ${month},Billing`,
+      `My parcel of ${month} is late,Delivery`,
+    ]);
+    await addData(page, "more.csv", ["text,label", ...more].join("\n"));
+    await button(page, RUN).click({ trial: true });
+    await looksRight(page, "recipe-continued");
+    await runDraft(page);
+    assert.equal(await endOfRun(page), "Done");
+    // A new head would guess.
+    const accuracy = page.getByRole("figure", { name: "Accuracy", exact: true });
+    assert.equal(await accuracy.locator("[data-stage=before] dd").innerText(), "100.0%");
   }));
 
 it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
@@ -200,6 +231,82 @@ it("says that a model did not improve, shows a provider's files as text, stores 
     await until("the export's task", async () => (await draftTaskOf(page)).name === "small-export");
     const { after, env } = await draftTaskOf(page);
     assert.deepEqual([after, env.QUANTIZATION], [address.slice(-66), "q4_k_m"]);
+  }));
+
+it("reads a new file as the training did, and lets the user choose its column, sheet and encoding", () =>
+  visit(async (page) => {
+    // The run has what a training leaves on a Windows-1252 file without a header, except for the model.
+    const written = new Map<string, unknown>();
+    const options: DataOptions = {
+      encoding: "windows-1252",
+      append: (path, text) => void written.set(path, text),
+    };
+    await checkData({ name: "old.csv", content: new Blob([latin1(ticketLines(30))]) }, options);
+    const rows = { trained: 24, heldOut: 6, truncated: 0, skipped: 0 };
+    const report = {
+      version: 1,
+      kind: "labelled-text",
+      verdict: "improved",
+      scores: { after: { accuracy: 1 } },
+      rows,
+    };
+    await orderRun(page, url, {
+      env: { MODEL: "acme/base" },
+      script: [
+        "mkdir /output/model && touch /output/model/README.md",
+        `echo '${JSON.stringify(report)}' > /output/report.json`,
+        `echo '${written.get("data/dataset.json")}' > ~/dataset.json`,
+      ].join("\n"),
+    });
+    await button(page, "Label a new file").click();
+    const dialog = page.getByRole("dialog", { name: "Label a new file" });
+    const showsFirst = async (text: string): Promise<void> => {
+      await dialog.locator("pre").getByText(text, { exact: true }).waitFor();
+      await button(dialog, "Show the price").click({ trial: true });
+    };
+    const asks = async (question: RegExp): Promise<void> => {
+      await dialog.getByRole("alert").filter({ hasText: question }).waitFor();
+      assert.ok(await button(dialog, "Show the price").isDisabled());
+      assert.doesNotMatch(await dialog.innerText(), /--[a-z]|DATA_INVALID/);
+    };
+
+    await addData(page, "ansi.csv", latin1("id,text\nT-1,The café is closed\nT-2,My fan is late\n"));
+    await showsFirst("The café is closed");
+    await field(page, "Encoding").selectOption("windows-1251");
+    await showsFirst("The cafй is closed");
+    await field(page, "Encoding").selectOption("utf-8");
+    await asks(/Line 2 is not text/);
+
+    await addData(page, "unicode.csv", "id,Request\nT-1,The café is open\nT-2,My fan is late\n");
+    await asks(/unclear which column has the model's input/);
+    await field(page, "Input column").selectOption({ label: "Request: The café is open, My fan is late" });
+    await showsFirst("The café is open");
+    await field(page, "Input column").selectOption("id");
+    await showsFirst("T-1");
+
+    await addData(page, "months.xlsx", await monthsWorkbook());
+    await asks(/unclear which sheet/);
+    await looksRight(page, "predict-sheet");
+    await field(page, "Sheet").selectOption("June");
+    await showsFirst("My parcel of June is late");
+    await field(page, "Sheet").selectOption("May");
+    await showsFirst("My parcel of May is late");
+
+    const texts = [
+      "I was charged twice for the oven",
+      "It is loud; it is getting worse",
+      "",
+      "Where is my parcel?",
+    ];
+    await addData(page, "one.csv", ["Customer message", ...texts].join("\n"));
+    await showsFirst("I was charged twice for the oven");
+    await dialog.getByText("has 4 rows").waitFor();
+
+    await addData(page, "ragged.csv", "id,text\n1,Late\n2,Late, again\n3,Lost\n4,Broken\n5,Loud\n");
+    await asks(/1 row cannot be read/);
+    await looksRight(page, "predict-bad-rows");
+    await button(dialog, "Leave them without a prediction").click();
+    await showsFirst("Late");
   }));
 
 it("says that packages are being installed while a setup prints nothing", () =>

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import transformers
-from predictions import answer_all, write_result
+from predictions import TABLE, answer_all, write_result
 from tuned import DEVICE, HAS_GPU, KIND, TUNED, context_of, generate, load_language_model, load_tokenizer, prompt_of
 
 Answerer = Callable[[list[dict]], list[dict]]
@@ -15,10 +15,11 @@ TOKENS_AT_ONCE = 16384 if HAS_GPU else 4096
 
 
 def classify(model: Any, inputs: Any) -> list[dict]:
-    best = model(**inputs.to(DEVICE)).logits.softmax(-1).max(-1)
+    labels = model.config.id2label
+    best = model(**inputs.to(DEVICE)).logits.softmax(-1).topk(min(TABLE["rankedLabels"], len(labels)))
     return [
-        {"prediction": model.config.id2label[index], "confidence": round(confidence, 4)}
-        for index, confidence in zip(best.indices.tolist(), best.values.tolist())
+        {"prediction": labels[ids[0]], "scores": {labels[index]: round(one, 4) for index, one in zip(ids, scores)}}
+        for ids, scores in zip(best.indices.tolist(), best.values.tolist())
     ]
 
 

@@ -6,7 +6,7 @@ import type { Draft } from "../../../features/draft/draft.ts";
 import { fieldOf, withGpu } from "../../../features/draft/edit.ts";
 import { EXAMPLES } from "../../../features/draft/examples.ts";
 import { checkFiles } from "../../../features/recipe/check-files.ts";
-import { readOptionsOf, withIgnored, withRemedy, withRole } from "../../../features/recipe/choices.ts";
+import { readOptionsOf, withDeclined, withRemedy, withRole } from "../../../features/recipe/choices.ts";
 import {
   recipeRequestOf,
   resumeConflictsOf,
@@ -53,7 +53,7 @@ describe("the app's data check", () => {
     assert.ok(data?.questions[0]);
     for (const [choices, text] of [
       [withRemedy({}, data, data.questions[0]), "row 0\nMy title 0"],
-      [withIgnored({}, data.questions[0].columns), "row 0"],
+      [withDeclined({}, data.questions[0]), "row 0"],
     ] as const) {
       const { rows } = await check({ "a.csv": csv }, readOptionsOf(choices));
       assert.deepEqual([rows?.data.questions, rows?.data.preview[0]], [[], { text, label: "0" }]);
@@ -64,6 +64,7 @@ describe("the app's data check", () => {
     assert.deepEqual(withRole({ columns: { text: "a", label: "b" }, skipsBadRows: true }, "text", "b"), {
       columns: { text: "b", label: "a" },
       skipsBadRows: false,
+      declined: undefined,
     });
   });
 });

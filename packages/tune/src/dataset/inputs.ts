@@ -1,53 +1,208 @@
-/** Reads a new file for a trained model: each record with all of its columns, and the input that training would build from it. */
-import type { DataRecord, ReadOptions, RecordFacts } from "./fields.ts";
+/**
+ * Reads a new file for a trained model: every record with all of its columns, and the input that training would build from
+ * it. The user's choices come first, then what the file says of itself, and then the way in which the training's file was
+ * read. A column that is still in doubt is a question.
+ */
+import { DekuperError, isDekuperError, msg, onCommandLine } from "@dekuper/protocol";
+import { type Candidate, candidateOf, choiceDetails, describeCandidates } from "./candidates.ts";
+import { contentOf } from "./column-content.ts";
+import {
+  cellText,
+  type DataRecord,
+  type Fields,
+  type ReadOptions,
+  type RecordFacts,
+  valueAt,
+} from "./fields.ts";
+import type { Seekable } from "./formats/lines.ts";
 import { peek } from "./formats/peek.ts";
-import { unknownRolesError } from "./layout.ts";
-import type { BadRow } from "./problems.ts";
+import { type BadRow, flag, quoted } from "./problems.ts";
 import { type DataFile, openRecords } from "./records.ts";
-import { type Columns, findColumn, type InputSpec, resolveColumn } from "./roles.ts";
-import { inputOf, type ModelInput, type RowProblem } from "./rows.ts";
+import {
+  type Columns,
+  columnsUsedBy,
+  findColumn,
+  type InputSpec,
+  isPosition,
+  isUsualName,
+  type Role,
+  resolveColumn,
+} from "./roles.ts";
+import { inputOf, labelOf, type ModelInput, type RowProblem } from "./rows.ts";
 import { isTemplate } from "./template.ts";
 
-export type InputRecord = DataRecord & ({ readonly input: ModelInput } | RowProblem);
+const HEAD_RECORDS = 200;
+
+/** It may be opened several times. */
+export type SeekableFile = DataFile & { readonly content: Seekable };
+
+export interface TrainedInput extends InputSpec {
+  /** What the user chose for the training's file. */
+  readonly reading?: Pick<ReadOptions, "encoding" | "format" | "sheet"> | undefined;
+  readonly labels?: readonly string[] | undefined;
+}
+
+/** `label` is the row's true label. */
+export type InputRecord = DataRecord & ({ readonly input: ModelInput; readonly label?: string } | RowProblem);
 
 export interface Inputs extends RecordFacts {
+  /** The columns from which the inputs and the true labels are built. */
+  readonly used: Columns;
+  /** The columns that the user could choose instead. */
+  readonly candidates: readonly Candidate[];
   /** A `BadRow` could not even be divided into columns. */
   readonly batches: AsyncIterable<readonly (InputRecord | BadRow)[]>;
 }
 
-/**
- * `spec` is the `input` of the training's `data/dataset.json`, and `options.columns` replaces some of its columns. A text
- * file has an input on each line. Throws `DATA_INVALID` if the file lacks a column of the input.
- */
-export async function openInputs(
-  file: DataFile,
-  spec: InputSpec,
-  options: ReadOptions = {},
-): Promise<Inputs> {
-  const chosen = Object.fromEntries(Object.entries(options.columns ?? {}).filter(([, column]) => column));
-  const trained = chosen.prompt ? { ...spec.columns, messages: undefined } : spec.columns;
-  const columns: Columns = { ...trained, ...chosen };
-  const role = spec.kind !== "chat" ? "text" : columns.messages === undefined ? "prompt" : "messages";
-  const wanted = columns[role] ?? role;
-  const { batches, ...facts } = await openRecords(file, { ...options, columns: { [role]: wanted } });
-  const { all } = await peek(batches, () => facts.columns.length > 0);
-  const [only, ...others] = facts.columns;
-  const isBareText = others.length === 0 && (facts.roles || facts.isPositional) && !isTemplate(wanted);
-  const found = resolveColumn(facts.columns, wanted);
+const isNamed = (column: string | undefined): column is string =>
+  column !== undefined && !columnsUsedBy({ text: column }).some(isPosition);
+
+function inputRoleOf({ kind, columns }: InputSpec, chosen: Columns): "text" | "prompt" | "messages" {
+  if (kind !== "chat") return "text";
+  return chosen.messages || (columns.messages && !chosen.prompt) ? "messages" : "prompt";
+}
+
+/** Returns the file's columns for the roles of the training, or undefined if only the user can say where the input is. */
+function columnsIn(
+  { columns: names, isPositional, roles }: RecordFacts,
+  head: readonly Fields[],
+  trained: TrainedInput,
+  chosen: Columns,
+): Columns | undefined {
+  const role = inputRoleOf(trained, chosen);
+  const contentIn = (name: string) => contentOf(head.map((fields) => valueAt(fields, name))).content;
+  const holdsIds = (name: string): boolean => ["code", "number"].includes(contentIn(name));
+  const holdsLabels = (name: string): boolean =>
+    head.some((fields) => trained.labels?.includes(cellText(fields[name])));
+  const texts = names.filter((name) => contentIn(name) === "words" && !holdsLabels(name));
+  // Positions mean the same only in a file without a header, which has its texts where the training's file had them.
+  const fitsPositions =
+    isPositional &&
+    !columnsUsedBy({ [role]: trained.columns[role] }).some((name) => holdsIds(name) || holdsLabels(name)) &&
+    texts.every((name) => columnsUsedBy({ ...trained.columns, label: undefined }).includes(name));
+  const found: Columns = Object.fromEntries(
+    Object.entries({ ...trained.columns, ...chosen }).flatMap(([own, column]) => {
+      const applies = column && (own in chosen || isNamed(column) || fitsPositions);
+      const resolved = applies && resolveColumn(names, column);
+      // A JSON file may have an optional field only far below its first records.
+      const late = isNamed(column) && own !== role && own !== "label" && !isPositional && column;
+      return resolved || late ? [[own, resolved || late]] : [];
+    }),
+  );
+  const usualFor = (own: Role): string | undefined =>
+    isNamed(trained.columns[own]) ? undefined : names.find((name) => isUsualName(own, name));
+  const label = found.label ?? usualFor("label");
+  const columns = { ...found, label, ...(role === "prompt" && { messages: undefined }) };
+  const wanted = trained.columns[role];
+  if (found[role] !== undefined) return columns;
+  if (role in chosen || (isNamed(wanted) && isTemplate(wanted))) return undefined;
+
+  const usual = usualFor(role);
+  if (usual !== undefined) return { ...columns, [role]: usual };
   // A file with single prompts also suits a model that has learned from conversations.
-  const prompt = isBareText ? only : role === "messages" && !found && findColumn(facts.columns, "prompt");
-  if (!found && !prompt) throw unknownRolesError(facts.columns, { columns: { [role]: wanted } });
-  const own: InputSpec = {
-    kind: spec.kind,
-    columns: prompt ? { system: columns.system, text: prompt, prompt } : { ...columns, [role]: found },
+  const single = role === "text" ? role : "prompt";
+  const [only = "", ...others] = names;
+  const isAlone = others.length === 0 && (roles !== undefined || isPositional || !holdsIds(only));
+  const column = (role === "messages" && findColumn(names, "prompt")) || (isAlone && only);
+  return column ? { ...columns, messages: undefined, [single]: column } : undefined;
+}
+
+const candidatesIn = (names: readonly string[], head: readonly Fields[]): Candidate[] =>
+  names.map((name) =>
+    candidateOf(
+      name,
+      head.map((fields) => cellText(valueAt(fields, name))),
+    ),
+  );
+
+/** `missing` is the column that the training or the user has named for `role`, if either has. */
+function columnError(
+  { sheets }: RecordFacts,
+  columns: readonly Candidate[],
+  role: Role,
+  missing: string | undefined,
+): DekuperError {
+  const names = columns.map(({ name }) => name);
+  const absent = columnsUsedBy({ [role]: missing }).find((name) => !findColumn(names, name));
+  const lines = describeCandidates(columns, (name) => flag(role, name));
+  const goal = role === "label" ? "the true labels" : "the model's input";
+  return new DekuperError(
+    "DATA_INVALID",
+    absent ? `There is no column ${quoted(absent)}.` : `It is unclear which column has ${goal}.`,
+    {
+      details: {
+        fault: "columns",
+        columns: JSON.stringify(names),
+        ...choiceDetails({ columns, sheets: sheets?.map((name) => candidateOf(name, [])) }),
+      },
+      hint: msg`Choose the column with ${goal}${onCommandLine(`:\n${lines}`, ".")}`,
+    },
+  );
+}
+
+async function openWith(file: SeekableFile, trained: TrainedInput, options: ReadOptions): Promise<Inputs> {
+  const chosen: Columns = Object.fromEntries(
+    Object.entries(options.columns ?? {}).filter(([, column]) => column),
+  );
+  const role = inputRoleOf(trained, chosen);
+  const wanted = chosen[role] ?? [trained.columns[role]].find(isNamed);
+  const { batches, ...facts } = await openRecords(file, {
+    ...options,
+    columns: { [role]: wanted ?? role },
+    everyRow: true,
+  });
+  const { head: first, all } = await peek(batches, (read) => read.flat().length >= HEAD_RECORDS);
+  const head = first
+    .flat()
+    .flatMap((record) => ("fields" in record && !record.isFiller ? [record.fields] : []))
+    .slice(0, HEAD_RECORDS);
+  const candidates = candidatesIn(facts.columns, head);
+  const columns = columnsIn(facts, head, trained, chosen);
+  if (columns === undefined) throw columnError(facts, candidates, role, wanted);
+  if (chosen.label && !resolveColumn(facts.columns, chosen.label))
+    throw columnError(facts, candidates, "label", chosen.label);
+
+  const spec = { kind: trained.kind, columns };
+  const hasLabels = trained.kind === "labelled-text" && resolveColumn(facts.columns, columns.label ?? "");
+  const withInput = (record: DataRecord): InputRecord => {
+    const input = record.isFiller ? { problem: "it is blank" } : inputOf(spec, record.fields);
+    if ("problem" in input) return { ...record, ...input };
+    const label = hasLabels && labelOf(spec, record.fields, true);
+    return { ...record, input, ...(typeof label === "string" && { label }) };
   };
   async function* withInputs(): AsyncGenerator<(InputRecord | BadRow)[]> {
     for await (const batch of all)
-      yield batch.map((record) => {
-        if ("problem" in record) return record;
-        const input = inputOf(own, record.fields);
-        return "problem" in input ? { ...record, ...input } : { ...record, input };
-      });
+      yield batch.map((record) => ("problem" in record ? record : withInput(record)));
   }
-  return { ...facts, batches: withInputs() };
+  const used = { ...columns, label: hasLabels || undefined };
+  return { ...facts, used, candidates, batches: withInputs() };
+}
+
+const faultOf = (error: unknown): unknown => (isDekuperError(error) ? error.details.fault : undefined);
+
+/** Legacy encodings accept nearly all bytes, but their text is hardly ever valid UTF-8. The first fault may be far down. */
+async function isUnicode(file: SeekableFile, options: ReadOptions): Promise<boolean> {
+  try {
+    for await (const _ of (await openRecords(file, options)).batches);
+    return true;
+  } catch (error) {
+    // Any other fault occurs again when the file is read.
+    return faultOf(error) !== "encoding";
+  }
+}
+
+/** A text file has an input on each line. Throws `DATA_INVALID`, with the candidates if a sheet or a column is in doubt. */
+export async function openInputs(
+  file: SeekableFile,
+  trained: TrainedInput,
+  chosen: ReadOptions = {},
+): Promise<Inputs> {
+  const { encoding, format, sheet } = trained.reading ?? {};
+  const isLegacy = encoding && !chosen.encoding && !(await isUnicode(file, chosen));
+  const options = { ...chosen, ...(isLegacy && { encoding }), preferredSheet: sheet };
+  return openWith(file, trained, options).catch((error: unknown) => {
+    // Prose would join lines, and each line is a row here.
+    if (faultOf(error) !== "columns" || chosen.format || !format || format === "prose") throw error;
+    return openWith(file, trained, { ...options, format }).catch(() => Promise.reject(error));
+  });
 }

@@ -5,7 +5,7 @@ import type { DataFile } from "../../src/dataset/records.ts";
 export const times = <Item>(count: number, make: (index: number) => Item): Item[] =>
   Array.from({ length: count }, (_, index) => make(index));
 
-export const file = (name: string, content: string | Uint8Array): DataFile => ({
+export const file = (name: string, content: string | Uint8Array): DataFile & { readonly content: Blob } => ({
   name,
   content: new Blob([Buffer.from(content)]),
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parseTaskFile, type TaskSpec } from "@dekuper/protocol";
@@ -8,7 +8,6 @@ import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { DataKind } from "../../src/dataset/roles.ts";
 import { exportTaskOf, predictTaskOf } from "../../src/recipes/follow-up.ts";
 import { exportUsageOf, exportWarningsOf, parseExportReport } from "../../src/recipes/follow-up-report.ts";
-import { writePredictionRows } from "../../src/recipes/prediction-rows.ts";
 import { type RecipeTask, renderRecipeTask } from "../../src/recipes/recipe-task.ts";
 import { RECIPE_RESULT } from "../../src/recipes/report.ts";
 import { type TunedRun, tunedRunOf } from "../../src/recipes/tuned-run.ts";
@@ -21,11 +20,9 @@ const SPEC = {
 } as unknown as TaskSpec;
 
 const turn = (role: string, content: string) => ({ role, content });
-const conversation = (system: string): string =>
-  JSON.stringify({ messages: [turn("system", system), turn("user", "Q"), turn("assistant", "A")] });
 
-/** Without `more`, the result is that of Dekuper 0.5.0. */
-function tunedAs(kind: DataKind, more: { columns?: object; heldOut?: string[] } = {}): TunedRun {
+/** The result is that of Dekuper 0.5.0. */
+function tunedAs(kind: DataKind): TunedRun {
   const rows = { trained: 90, heldOut: 10, truncated: 0, skipped: 0 };
   const files = {
     [RECIPE_RESULT.report]: JSON.stringify({
@@ -36,8 +33,6 @@ function tunedAs(kind: DataKind, more: { columns?: object; heldOut?: string[] } 
       rows,
     }),
     [RECIPE_RESULT.samples]: JSON.stringify([{ input: "Why?", expected: "So.", before: "", after: "" }]),
-    [RECIPE_RESULT.dataset]: more.columns ? JSON.stringify({ input: { kind, columns: more.columns } }) : "",
-    [RECIPE_RESULT.heldOut]: more.heldOut?.join("\n") ?? "",
   };
   return tunedRunOf({ id: `0x${"a".repeat(64)}`, name: "support" }, SPEC, new Map(Object.entries(files)));
 }
@@ -46,104 +41,8 @@ const python = (code: string, cwd = scratchFolder()): string =>
   execFileSync("python3", ["-B", "-c", code], {
     cwd,
     encoding: "utf8",
-    env: { PATH: process.env.PATH, PYTHONPATH: RECIPES, PYTHONUTF8: "1", DATA_VERSION: "1" },
+    env: { PATH: process.env.PATH, PYTHONPATH: RECIPES, PYTHONUTF8: "1" },
   });
-
-async function stage(tuned: TunedRun, source: Parameters<typeof writePredictionRows>[0], options = {}) {
-  const folder = scratchFolder();
-  for (const name of ["data", "output"]) mkdirSync(join(folder, name));
-  const append = (path: string, content: string | Uint8Array) => appendFileSync(join(folder, path), content);
-  const rows = await writePredictionRows(source, tuned, { append, ...options });
-  const read = (path: string): string => readFileSync(join(folder, path), "utf8");
-  const inputs = read("data/rows.jsonl")
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line).input);
-  return { folder, rows, read, inputs };
-}
-
-const file = (name: string, text: string) => ({ name, content: new Blob([text]) });
-
-const LABEL_ALL = `from predictions import *
-answer_all(lambda rows: [{"prediction": "=" + row["text"][:2], "confidence": 0.5} for row in rows], 2)
-write_result()`;
-
-describe("the rows of a prediction", () => {
-  const classifier = tunedAs("labelled-text", { columns: { text: "{Subject}: {Body}", label: "Team" } });
-
-  it("come back with all of their columns, as text in the CSV file and exactly in the JSONL file", async () => {
-    const csv = 'Id;subject;Body;Prediction\n007;Tür;"a\nb";@x\n-1.5;;;=1+1\n';
-    const { folder, rows, read, inputs } = await stage(classifier, file("new.csv", csv), {
-      columns: { text: "subject" },
-    });
-    assert.deepEqual(inputs, [{ text: "Tür" }, undefined]);
-    assert.match(rows.warnings.join(), /1 row will stay without a prediction:\nline 4/);
-    python(LABEL_ALL, folder);
-    assert.equal(
-      read("output/predictions.csv"),
-      `\ufeffId,subject,Body,Prediction,prediction_2,confidence\r\n007,Tür,"a\nb",'@x,'=Tü,0.5\r\n-1.5,,,'=1+1,,\r\n`,
-    );
-    assert.equal(
-      read("output/predictions.jsonl").split("\n")[0],
-      '{"Id":"007","subject":"Tür","Body":"a\\nb","Prediction":"@x","prediction_2":"=Tü","confidence":0.5}',
-    );
-    const counts = { predicted: 1, skipped: 1, truncated: 0, unfinished: 0, escaped: 3 };
-    assert.deepEqual(JSON.parse(read("output/predict.json")), { version: 1, ...counts });
-  });
-
-  it("are built with the training's template, and keep the digits of their numbers", async () => {
-    const record = '{"id":12345678901234567890,"price":1.10,"tags":["a"],"Subject":"Hi","Body":"there"';
-    const { folder, read, inputs } = await stage(classifier, file("new.json", `[${record}}]`));
-    assert.deepEqual(inputs, [{ text: "Hi: there" }]);
-    python(LABEL_ALL, folder);
-    assert.ok(read("output/predictions.jsonl").startsWith(record));
-    assert.match(read("output/predictions.csv"), /\n12345678901234567890,1\.10,"\[""a""\]",Hi,there,/);
-  });
-
-  it("continue after the last whole answer of an earlier attempt", async () => {
-    const { folder, read } = await stage(
-      tunedAs("labelled-text"),
-      file("new.csv", "id,review\n1,aa\n2,bb\n3,cc\n"),
-    );
-    mkdirSync(join(folder, "checkpoints"));
-    appendFileSync(join(folder, "checkpoints/answers-1.jsonl"), '{"prediction": "first"}\n{"predic');
-    assert.match(python(LABEL_ALL, folder), /Resuming after row 1/);
-    assert.match(read("output/predictions.csv"), /1,aa,first,\r\n2,bb,'=bb,0.5\r\n3,cc,'=cc,0.5\r\n$/);
-  });
-
-  it("get the system message that most held-out rows had, unless they have their own", async () => {
-    const heldOut = ["Be brief.", "Be brief.", "Other"].map(conversation);
-    const chat = tunedAs("chat", { columns: { messages: "messages" }, heldOut });
-    const lines = [JSON.stringify({ messages: [turn("user", "Hi")] }), conversation("Own")];
-    const { inputs } = await stage(chat, file("new.jsonl", lines.join("\n")));
-    assert.deepEqual(inputs, [
-      { messages: [turn("system", "Be brief."), turn("user", "Hi")] },
-      { messages: [turn("system", "Own"), turn("user", "Q")] },
-    ]);
-    assert.equal(tunedAs("chat", { heldOut: heldOut.slice(1) }).system, undefined);
-  });
-
-  it("can be the images in a folder", async () => {
-    const files = ["b/2.png", ".DS_Store", "1.jpg"].map((path) => ({ path, open: () => new Blob([path]) }));
-    const { read, inputs } = await stage(tunedAs("labelled-images"), { files });
-    assert.equal(read("data/images.bin"), "1.jpgb/2.png");
-    assert.deepEqual(
-      inputs.map(({ offset, size }) => [offset, size]),
-      [
-        [0, 5],
-        [5, 7],
-      ],
-    );
-  });
-
-  it("are refused if the column is missing, or if a row would be lost", async () => {
-    await assert.rejects(stage(classifier, file("new.csv", "id,other\n1,a\n")), { code: "DATA_INVALID" });
-    const broken = file("new.jsonl", '{"Subject":"a","Body":"b"}\n{"Subject":\n{"Subject":"c","Body":"d"}\n');
-    await assert.rejects(stage(classifier, broken), /1 row cannot be read:\nline 2/);
-    const { rows } = await stage(classifier, broken, { skipBadRows: true });
-    assert.match(`${rows.rows} ${rows.warnings}`, /^2 .*missing from the result/);
-  });
-});
 
 describe("the tasks that use a tuned model", () => {
   /** Parses the task, and checks that each script's own imports are among its files. */

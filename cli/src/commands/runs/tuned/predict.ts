@@ -1,9 +1,15 @@
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve, sep } from "node:path";
 import { indexHostsOf } from "@dekuper/client/node/internal/tasks";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { quotedList } from "@dekuper/tune/data";
-import { type PredictionRows, predictTaskOf, writePredictionRows } from "@dekuper/tune/recipes";
+import { DekuperError } from "@dekuper/protocol";
+import { excerpt, FILE_FORMATS, quotedList } from "@dekuper/tune/data";
+import {
+  isClassifier,
+  type PredictionRows,
+  type PredictionSource,
+  predictTaskOf,
+  writePredictionRows,
+} from "@dekuper/tune/recipes";
 import type { Handler } from "../../../context/handler.ts";
 import { formatCount, plural } from "../../../output/format.ts";
 import { formatFields } from "../../../output/table.ts";
@@ -15,14 +21,26 @@ import { findTunedRun } from "./find-model.ts";
 import { launch } from "./launch.ts";
 
 const EXAMPLE_WIDTH = 62;
+/** Prose would join the lines of the file. */
+const FORMATS = FILE_FORMATS.filter((format) => format !== "prose");
 
-type ValueFlag = "text" | "prompt" | "messages" | "sheet" | "encoding" | "systemMessage" | "maxTokens";
+type ValueFlag =
+  | "text"
+  | "prompt"
+  | "messages"
+  | "label"
+  | "sheet"
+  | "encoding"
+  | "format"
+  | "runnersUp"
+  | "systemMessage"
+  | "maxTokens";
 
 interface PredictFlags extends RunFlags, Readonly<Partial<Record<ValueFlag, string>>> {
   readonly skipBadRows?: boolean;
 }
 
-async function sourceAt(path: string): Promise<Parameters<typeof writePredictionRows>[0]> {
+async function sourceAt(path: string): Promise<PredictionSource> {
   const facts = await stat(path);
   if (facts.isFile()) return { name: basename(path), content: await openSeekable(path) };
   if (!facts.isDirectory()) throw new DekuperError("USAGE", `${path} is neither a file nor a folder.`);
@@ -45,22 +63,19 @@ function explainUnreadable(cause: unknown): never {
   });
 }
 
-/** The reader's own hint has the flags of `dekuper tune`. */
-function explainColumns(error: unknown, isChat: boolean): never {
-  if (!isDekuperError(error) || error.details.fault !== "columns") throw error;
-  throw new DekuperError(error.code, error.message, {
-    details: error.details,
-    hint: `Name the column with the model's input: ${isChat ? "--prompt COLUMN, or --messages COLUMN" : "--text COLUMN"}.`,
-  });
-}
-
-function describeRows(out: Terminal, { rows, format, example, added }: PredictionRows): string {
+function describeRows(out: Terminal, data: PredictionRows): string {
+  const { rows, format, sheet, encoding, used, labelled, example, added } = data;
   const lines =
     "text" in example ? [example.text] : example.messages.map(({ role, content }) => `${role}: ${content}`);
+  const reading = [format, sheet && `sheet ${quotedList([sheet])}`, encoding !== "utf-8" && encoding];
+  const input = used.messages ?? used.prompt ?? used.text;
+  const source = used.label ? ` in ${quotedList([used.label])}` : "";
   return formatFields(
     [
-      ["data", `${plural(rows, "row")} (${format})`],
+      ["data", `${plural(rows, "row")} (${reading.filter(Boolean).join(", ")})`],
+      ["input", input && `"${excerpt(input, 120)}"`],
       ["first", lines.map((line) => fitted(line, EXAMPLE_WIDTH)).join("\n")],
+      ["labels", labelled > 0 ? `${formatCount(labelled)}${source}, to score the model` : undefined],
       ["adds", quotedList(added)],
     ],
     undefined,
@@ -71,31 +86,45 @@ function describeRows(out: Terminal, { rows, format, example, added }: Predictio
 /** `dekuper predict RUN FILE`: labels or answers a file's rows with the model that a run has tuned. */
 export const predict: Handler<PredictFlags> = async (context, [name = "", path = ""], flags) => {
   const { out, progress, env, signal } = context;
-  const { text, prompt, messages, sheet, encoding, skipBadRows, systemMessage, maxTokens } = flags;
+  const { text, prompt, messages, label, sheet, encoding, skipBadRows } = flags;
+  const { runnersUp, systemMessage, maxTokens } = flags;
+  const format = FORMATS.find((one) => one === flags.format);
+  if (format !== flags.format)
+    throw new DekuperError(
+      "USAGE",
+      `--format: got ${JSON.stringify(flags.format)}, expected ${FORMATS.join(", ")}.`,
+    );
   const source = await sourceAt(path).catch(explainUnreadable);
   const tuned = await findTunedRun(context, name, systemMessage);
   const isChat = tuned.kind === "chat";
   // Either flag names the one column of a model's input.
-  const columns = isChat ? { prompt: prompt ?? text, messages } : { text: text ?? prompt };
+  const columns = isChat ? { prompt: prompt ?? text, messages } : { text: text ?? prompt, label };
   if (messages !== undefined && !isChat)
     throw new DekuperError("USAGE", `--messages goes with a chat model, and ${tuned.typed} is none.`);
-  const own = { "skip-bad-rows": skipBadRows, "system-message": systemMessage, "max-tokens": maxTokens };
-  return launch(context, flags, {
+  if ((label ?? runnersUp) !== undefined && !isClassifier(tuned))
+    throw new DekuperError(
+      "USAGE",
+      `${label === undefined ? "--runners-up" : "--label"} goes with a classifier, and ${tuned.typed} is none.`,
+    );
+  const reading = { sheet, encoding, format };
+  const answers = { "runners-up": runnersUp, "system-message": systemMessage, "max-tokens": maxTokens };
+  let data: PredictionRows | undefined;
+  const result = await launch(context, flags, {
     taskPath: `${resolve(path)}.predict.task.yaml`,
     words: ["predict", tuned.typed, path],
-    own: { text, prompt, messages, sheet, encoding, ...own },
+    own: { text, prompt, messages, label, ...reading, "skip-bad-rows": skipBadRows, ...answers },
     prepare: async (append) => {
       const onProgress = (count: number): void =>
         progress.step("reading the data", `${formatCount(count)} rows`, { mayBeLong: true });
-      const options = { columns, sheet, encoding, skipBadRows, append, onProgress, signal };
-      const rows = await writePredictionRows(source, tuned, options)
-        .catch((error: unknown) => explainColumns(error, isChat))
+      const options = { columns, ...reading, skipBadRows, runnersUp, append, onProgress, signal };
+      data = await writePredictionRows(source, tuned, options)
         .catch(explainUnreadable)
         .finally(() => progress.clear());
-      out.note(describeRows(out, rows));
-      for (const warning of rows.warnings) out.warn(warning);
+      out.note(describeRows(out, data));
+      for (const warning of data.warnings) out.warn(warning);
       out.note("");
-      return predictTaskOf(tuned, { rows, maxTokens, indexHosts: await indexHostsOf(env) });
+      return predictTaskOf(tuned, { rows: data, maxTokens, indexHosts: await indexHostsOf(env) });
     },
   });
+  return { ...result, json: { ...(result.json as object), data } };
 };
