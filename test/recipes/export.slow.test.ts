@@ -143,7 +143,7 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     t.diagnostic(await run.said());
     assert.match(
       user.read("answered/output/predictions.csv"),
-      /id,instruction,note,prediction\r\n007,Capital of Germany\?,'=1\+1,"Arr, it be Berlin.*\r\n008,,none,\r\n$/,
+      /id;instruction;note;prediction;cut\r\n007;Capital of Germany\?;'=1\+1;"?Arr, it be Berlin.*\r\n008;;none;;\r\n$/,
     );
   });
 

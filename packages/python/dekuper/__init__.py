@@ -15,6 +15,7 @@ from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
 from dekuper.snapshots import commit
 from dekuper.sweep_values import sweep_argument
+from dekuper.tuned import predict
 
 __all__ = [
     "DekuperError",
@@ -28,6 +29,7 @@ __all__ = [
     "find",
     "find_group",
     "plan",
+    "predict",
     "run",
     "run_commands",
     "sweep",

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 import precision
 import torch
+from label_scores import score
 from linear_head import fit_head, max_head_rows, output_layer
 from progress import say
 from report import finish, judge
@@ -56,12 +57,6 @@ def load(auto_class: Any) -> Any:
     if CONTINUES_LABELS and not CHECKPOINT:
         copy_head(model, auto_class.from_pretrained(SOURCE, dtype=torch.float32))
     return model.to(PROCESS.device)
-
-
-def score(guesses: list[str], truth: list[str]) -> dict:
-    hits = Counter(label for guess, label in zip(guesses, truth) if guess == label)
-    f1 = [2 * hits[label] / count for label, count in Counter(guesses + truth).items()]
-    return {"accuracy": hits.total() / len(truth), "macro_f1": sum(f1) / len(f1)}
 
 
 def confusions(guesses: list[str], truth: list[str]) -> list[dict]:

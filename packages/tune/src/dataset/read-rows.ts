@@ -56,6 +56,7 @@ export interface ReadFacts extends Layout {
   readonly splitColumn?: string | undefined;
   /** What the user can choose among. */
   readonly names: readonly string[];
+  readonly sheet?: string | undefined;
   readonly sheets?: readonly string[] | undefined;
   /** The file has no header. */
   readonly isPositional?: boolean | undefined;
@@ -271,6 +272,7 @@ class RowReader {
       splitColumn: layout.splitColumn,
       input: { kind, columns },
       names: isBareText ? [] : names,
+      sheet: records.sheet,
       sheets: records.sheets,
       isPositional: records.isPositional,
       excluded: this.#excluded,

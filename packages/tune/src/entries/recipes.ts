@@ -6,15 +6,22 @@ export {
   exportUsageOf,
   exportWarningsOf,
   FOLLOW_UP_RESULT,
-  type PredictReport,
   parseExportReport,
   parseExportSamples,
-  parsePredictReport,
-  predictWarningsOf,
 } from "../recipes/follow-up-report.ts";
 export { describeLongRows } from "../recipes/length-limit.ts";
 export { planRecipe } from "../recipes/plan.ts";
-export { type PredictionRows, writePredictionRows } from "../recipes/prediction-rows.ts";
+export {
+  describePredictScores,
+  type PredictReport,
+  parsePredictReport,
+  predictWarningsOf,
+} from "../recipes/prediction-report.ts";
+export {
+  type PredictionRows,
+  type PredictionSource,
+  writePredictionRows,
+} from "../recipes/prediction-rows.ts";
 export { changesSince, type RecipeTask, recipeTaskOf, renderRecipeTask } from "../recipes/recipe-task.ts";
 export {
   PARAMETER_NAMES,

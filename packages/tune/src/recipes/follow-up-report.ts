@@ -1,4 +1,4 @@
-/** Reads what predict.py and export.py have written. The files come from a provider, so nothing in them is taken on trust. */
+/** Names the files of predict.py and export.py, and reads the export's. The files come from a provider, so nothing in them is taken on trust. */
 import { counted } from "../dataset/problems.ts";
 import type { DataKind } from "../dataset/roles.ts";
 import { ggufUsageOf, isDataKind, usageOf } from "./usage.ts";
@@ -25,12 +25,8 @@ export const EXPORT_VERDICTS = {
   different: "The export answers differently from the tuned model.",
 } as const;
 
-const PREDICT_COUNTS = ["predicted", "skipped", "truncated", "unfinished", "escaped"] as const;
 const EXPORT_COUNTS = ["heldOut", "rows", "samePrompts", "samples", "sameSamples"] as const;
 const SAMPLE_FIELDS = ["input", "tuned", "exported"] as const;
-
-/** Counts of rows, except that `escaped` counts the cells that got an apostrophe in the CSV file. */
-export type PredictReport = Readonly<Record<(typeof PREDICT_COUNTS)[number], number>>;
 
 /** `rows` of the `heldOut` ones were scored, and `samples` of those also answered. */
 export interface ExportReport extends Readonly<Record<(typeof EXPORT_COUNTS)[number], number>> {
@@ -49,19 +45,14 @@ export interface ExportReport extends Readonly<Record<(typeof EXPORT_COUNTS)[num
 
 export type ExportSample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], string>>;
 
-function countsIn<Name extends string>(report: Record<string, unknown>, names: readonly Name[]) {
+export function countsIn<Name extends string>(
+  report: Record<string, unknown>,
+  names: readonly Name[],
+): Record<Name, number> | undefined {
   const isValid = report.version === 1 && names.every((name) => Number.isSafeInteger(report[name]));
   return isValid
     ? (Object.fromEntries(names.map((name) => [name, report[name]])) as Record<Name, number>)
     : undefined;
-}
-
-export function parsePredictReport(text: string): PredictReport | undefined {
-  try {
-    return countsIn(JSON.parse(text), PREDICT_COUNTS);
-  } catch {
-    return undefined;
-  }
 }
 
 export function parseExportReport(text: string): ExportReport | undefined {
@@ -103,19 +94,6 @@ export function parseExportSamples(text: string): ExportSample[] {
   } catch {
     return [];
   }
-}
-
-export function predictWarningsOf({ skipped, truncated, unfinished, escaped }: PredictReport): string[] {
-  return [
-    skipped > 0
-      ? `${counted(skipped, "row")} had no input that the model could read, and got no prediction.`
-      : [],
-    truncated > 0 ? `The model saw only a part of ${counted(truncated, "long input")}.` : [],
-    unfinished > 0 ? `${counted(unfinished, "answer")} reached the length limit before the end.` : [],
-    escaped > 0
-      ? `In the CSV file, an apostrophe keeps ${counted(escaped, "cell")} from becoming a formula. The JSONL file has the exact values.`
-      : [],
-  ].flat();
 }
 
 /** Says how alike the two models are, for the line beside their scores. */

@@ -17,6 +17,8 @@ const MAX_NAME_LENGTH = 40;
 const MAX_HELD_OUT_CHARACTERS = 2 ** 20;
 /** What a slow machine gets through in a second. The time limit costs nothing that is not used. */
 const PACE = { rows: 5, tokens: 30 } as const;
+/** What the ranked labels of one row take in the checkpoint and in both results. */
+const SCORES_BYTES = 1_000;
 const MAX_HOURS = 48;
 /** llama.cpp, its libraries and a small model's copies. The training's own disk grows with the model. */
 const MIN_EXPORT_STORAGE_MIB = 8 * 1024;
@@ -118,10 +120,17 @@ export async function predictTaskOf(tuned: TunedRun, order: PredictOrder): Promi
     );
   const seconds = isClassifier(tuned) ? rows / PACE.rows : (rows * maxTokens) / PACE.tokens;
   // The rows, their two results, and the answers in each of those and in the checkpoint.
-  const extraMiB = Math.floor((3 * size + (isClassifier(tuned) ? 0 : 12 * rows * maxTokens)) / 2 ** 20);
+  const extraMiB = Math.floor(
+    (3 * size + rows * (isClassifier(tuned) ? SCORES_BYTES : 12 * maxTokens)) / 2 ** 20,
+  );
   return taskOf(tuned, {
     recipe: "predict",
-    modules: ["predictions.py", ...(tuned.kind === "labelled-images" ? ["images.py"] : [])],
+    modules: [
+      "predictions.py",
+      "spreadsheet.py",
+      "label_scores.py",
+      ...(tuned.kind === "labelled-images" ? ["images.py"] : []),
+    ],
     env: {
       ...(!isClassifier(tuned) && { MAX_TOKENS: String(maxTokens) }),
       DATA_VERSION: `${digest}-${hashOf(`${tuned.id} ${maxTokens}`).toString(16)}`,

@@ -18,8 +18,8 @@ import { usageOf } from "./usage.ts";
 
 const MODULES: Readonly<Record<RecipeName, readonly string[]>> = {
   chat: ["conversation.py", "base_model.py"],
-  "text-classifier": ["classifier.py", "linear_head.py", "pooling.py"],
-  "image-classifier": ["classifier.py", "linear_head.py", "images.py"],
+  "text-classifier": ["classifier.py", "label_scores.py", "linear_head.py", "pooling.py"],
+  "image-classifier": ["classifier.py", "label_scores.py", "linear_head.py", "images.py"],
 };
 
 export interface RecipeOrder {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
 import {
   describeAgreement,
+  describePredictScores,
   EXPORT_VERDICTS,
   type ExportReport,
   exportUsageOf,
@@ -45,6 +46,7 @@ function predictionsOf(report: PredictReport, folder: string): FollowUpResult {
       out.line();
       printFields(out, [
         ["predicted", plural(report.predicted, "row")],
+        ["score", describePredictScores(report)],
         ["files", `${displayPath(csvPath)}\n${displayPath(jsonlPath)}`],
       ]);
       for (const warning of predictWarningsOf(report)) out.warningParagraph(warning);
