@@ -7,6 +7,7 @@ import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { canOrderFrom, countGpus, type GpuModel, gpuModelsOf } from "../gpus/models.ts";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
+import { useIsUnblocked } from "../trust/use-unblocked.ts";
 import { Contracts } from "./contracts.tsx";
 import styles from "./explorer.module.css";
 import { NodeTable } from "./node-table.tsx";
@@ -53,9 +54,10 @@ export function NetworkPage() {
 }
 
 function Totals({ nodes, peers, token }: Supply) {
+  const isUnblocked = useIsUnblocked();
   const online = nodes.flatMap(({ address, offer }) => {
     const heartbeat = peers.presence.get(address)?.heartbeat;
-    return heartbeat ? { ...heartbeat, gpus: countGpus(offer?.machines) } : [];
+    return heartbeat ? { ...heartbeat, address, gpus: countGpus(offer?.machines) } : [];
   });
   const total = (count: (node: (typeof online)[number]) => number): string =>
     online.reduce((sum, node) => sum + count(node), 0).toLocaleString("en");
@@ -82,7 +84,9 @@ function Totals({ nodes, peers, token }: Supply) {
           [
             "GPUs free",
             live(
-              total((node) => (canOrderFrom(node) ? Math.min(node.gpus, node.freeGpus) : 0)),
+              total((node) =>
+                canOrderFrom(node) && isUnblocked(node) ? Math.min(node.gpus, node.freeGpus) : 0,
+              ),
               `of ${total(({ gpus }) => gpus)}`,
             ),
           ],
@@ -116,7 +120,9 @@ function Totals({ nodes, peers, token }: Supply) {
 }
 
 function GpusByModel({ nodes, peers, token }: Supply) {
-  const { shown, pager } = usePages(gpuModelsOf(nodes, peers.presence, ({ gpus }) => gpus > 0));
+  const { shown, pager } = usePages(
+    gpuModelsOf(nodes.filter(useIsUnblocked()), peers.presence, ({ gpus }) => gpus > 0),
+  );
   if (shown.length === 0) return null;
   const columns: Column<GpuModel>[] = [
     {

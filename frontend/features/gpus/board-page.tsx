@@ -14,6 +14,8 @@ import { useKey } from "../key/key-provider.tsx";
 import { useNodes } from "../market/market-queries.ts";
 import { describeSilence } from "../peers/listening.ts";
 import { usePresence } from "../peers/presence.ts";
+import { useIsUnblocked } from "../trust/use-unblocked.ts";
+import { HealthBadge } from "./node-status.tsx";
 import { useBoard } from "./use-board.ts";
 
 const GAPS: Readonly<Record<BoardGap, string>> = {
@@ -65,8 +67,11 @@ function Workstations({ nodes, board }: { nodes: readonly MarketNode[]; board: B
       </>
     );
   };
+  const isUnblocked = useIsUnblocked();
   const free = ({ address }: MarketNode): ReactNode => {
-    const count = peers.presence.get(address)?.heartbeat.freeGpus;
+    const { freeGpus: count, health } = peers.presence.get(address)?.heartbeat ?? {};
+    if (!isUnblocked({ address })) return <Badge>Blocked</Badge>;
+    if (health === "draining") return <HealthBadge health={health} />;
     if (count === undefined) return <Badge>{describeSilence(peers)}</Badge>;
     return <Badge tone={count > 0 ? "good" : "warning"}>{count} free</Badge>;
   };

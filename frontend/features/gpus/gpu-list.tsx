@@ -12,6 +12,7 @@ import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { describeSilence } from "../peers/listening.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
+import { useIsUnblocked } from "../trust/use-unblocked.ts";
 import styles from "./gpu-list.module.css";
 import { type GpuModel, gpuModelsOf } from "./models.ts";
 import { NodeCard } from "./node-card.tsx";
@@ -30,12 +31,13 @@ export function GpuList() {
   const token = usePaymentToken();
   const peers = usePresence();
   const { data: nodes, error, refetch } = useNodes();
+  const isUnblocked = useIsUnblocked();
   const [filter, setFilter] = useState("Any");
   const [search, setSearch] = useState("");
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (nodes === undefined || token === undefined) return <Skeleton height="14rem" />;
   const words = search.toLowerCase().split(/\s+/);
-  const models = gpuModelsOf(nodes, peers.presence, (machine, { name, region = "" }) => {
+  const models = gpuModelsOf(nodes.filter(isUnblocked), peers.presence, (machine, { name, region = "" }) => {
     const text = `${markSimulated(machine.gpuModel, machine)} ${name} ${region}`.toLowerCase();
     return FILTERS[filter]?.(machine) === true && words.every((word) => text.includes(word));
   });

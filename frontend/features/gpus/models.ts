@@ -37,9 +37,9 @@ export interface GpuModel {
 export const formatMbOrGb = (mib: number): string =>
   mib < 1024 ? `${Math.round(mib)} MB` : `${Math.round(mib / 1024)} GB`;
 
-/** Tells whether a node is online and has this app's protocol number. */
-export const canOrderFrom = (heartbeat: Pick<Heartbeat, "protocol"> | undefined): boolean =>
-  heartbeat?.protocol === PROTOCOL;
+/** Tells whether a node is online, has this app's protocol number, and is not drained. */
+export const canOrderFrom = (heartbeat: Pick<Heartbeat, "protocol" | "health"> | undefined): boolean =>
+  heartbeat?.protocol === PROTOCOL && heartbeat.health !== "draining";
 
 /** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. Simulated GPUs follow real ones. */
 export function gpuModelsOf(

@@ -35,6 +35,8 @@ export interface NodeAnnouncerDeps {
   readonly peer: Pick<PeerNode, "multiaddrs" | "publishHeartbeat">;
   readonly capacity: Pick<Capacity, "read" | "load">;
   readonly health: () => NodeHealth;
+  /** Returns false while the node takes no orders, as during a drain. Its idle GPUs are then not free. */
+  readonly isSelling?: () => boolean;
   /** Called before each heartbeat with whether any machine is for sale. */
   readonly onMachines?: (hasMachines: boolean) => void;
   readonly settings: () => Omit<OfferSettings, "links" | "revision"> & { readonly owner: Address };
@@ -218,6 +220,7 @@ export class NodeAnnouncer {
           if (cluster !== undefined) this.deps.onMachines?.(cluster.machines.length > 0);
           const { address: node } = account;
           const state = { ...capacity.load(), health: this.deps.health() };
+          if (this.deps.isSelling?.() === false) state.freeGpus = 0;
           await peer.publishHeartbeat({
             version: 1,
             protocol: PROTOCOL,

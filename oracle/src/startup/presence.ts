@@ -194,6 +194,7 @@ export async function registerAndAnnounce(
     peer,
     capacity,
     health: () => health.summary,
+    isSelling: () => health.problem === undefined,
     onMachines: (hasMachines) => {
       health.hasMachines = hasMachines;
     },

@@ -1,7 +1,12 @@
 /** Finds who vouches for nodes, for display. Only the endorsers that the user has chosen count, since a node can endorse itself. */
 
 import type { Market } from "@dekuper/client/internal/market";
-import { type Endorsement, endorserName, trustPolicyOf } from "@dekuper/client/internal/trust";
+import {
+  type Endorsement,
+  endorserName,
+  trustPolicyOf,
+  type UserTrust,
+} from "@dekuper/client/internal/trust";
 import { readUserTrust } from "@dekuper/client/node/internal/access";
 import { isDekuperError, type Network } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
@@ -20,11 +25,16 @@ export interface Endorsed {
   readonly endorsedBy?: readonly ActiveEndorser[] | null;
 }
 
-/** Returns the market's endorsers, as the user has changed them with `dekuper trust`. */
-export async function chosenEndorsers(context: CommandContext, network: Network): Promise<Address[]> {
+/** Returns the user's own trust settings for a market. */
+export async function userTrustIn(context: CommandContext, network: Network): Promise<UserTrust> {
   // A provider's commands take the network from node.yaml, and may find no network file.
   const found = await context.findNetwork().catch(() => undefined);
-  const user = readUserTrust(runsFolder(found?.stateDir ?? stateFolder(context.env), network));
+  return readUserTrust(runsFolder(found?.stateDir ?? stateFolder(context.env), network));
+}
+
+/** Returns the market's endorsers, as the user has changed them with `dekuper trust`. */
+export async function chosenEndorsers(context: CommandContext, network: Network): Promise<Address[]> {
+  const user = await userTrustIn(context, network);
   return trustPolicyOf(network, user, []).endorsers.map(({ address }) => getAddress(address));
 }
 

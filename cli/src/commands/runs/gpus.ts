@@ -23,7 +23,7 @@ import { formatCost } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { endorserCell, endorserColumn } from "../endorsement/format.ts";
-import { type Endorsed, readEndorsed } from "../endorsement/lookup.ts";
+import { type Endorsed, readEndorsed, userTrustIn } from "../endorsement/lookup.ts";
 import { printBoard } from "./board.ts";
 
 /** One machine type of a provider. See docs/reference/json.md for the fields. */
@@ -38,6 +38,9 @@ interface GpuListing extends Endorsed {
   readonly freeGpus?: number | null;
   /** True if `freeGpus` is an upper bound, because the provider reports one count for several types of machines. */
   readonly isFreeShared?: true;
+  /** Set if the provider takes no orders during maintenance, or the user has blocked it. None of its GPUs is then free. */
+  readonly isDraining?: true;
+  readonly isBlocked?: true;
   /** The provider's protocol number, if it is not this release's. No run can start there. */
   readonly protocol?: number;
   readonly ratePerHour: bigint;
@@ -64,12 +67,19 @@ export const gpus: Handler = async (context, words) => {
     readUse(context, market, listed),
   ]);
   const all = gpuListingsOf(nodes);
+  const blocked = await userTrustIn(context, market.network).then(
+    (user) => user.blocked,
+    (): readonly Address[] => [], // `readEndorsed` has warned of the unreadable settings
+  );
   const free = new Map([...heard].map(([node, { freeGpus }]) => [node, freeGpus]));
+  for (const node of blocked) free.set(node, 0);
   const listings = offered.map((listing) => {
-    const { protocol = PROTOCOL } = heard.get(listing.node) ?? {};
+    const { protocol = PROTOCOL, health } = heard.get(listing.node) ?? {};
     return {
       ...listing,
       ...freeOf(listing, all, free),
+      ...(health === "draining" && { isDraining: true as const }),
+      ...(blocked.includes(listing.node) && { isBlocked: true as const }),
       ...(protocol !== PROTOCOL && { protocol }),
       ...endorsed(listing.node),
     };
@@ -161,6 +171,9 @@ export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): G
   return listings.sort((one, other) => Number(one.ratePerHour - other.ratePerHour));
 }
 
+const whyClosed = ({ isBlocked, isDraining }: GpuListing): string | undefined =>
+  isBlocked ? "blocked" : isDraining && "drained";
+
 export function printGpuListings(
   out: Terminal,
   listings: readonly GpuListing[],
@@ -168,7 +181,10 @@ export function printGpuListings(
   perModel: number,
   printBelow?: () => void,
 ): void {
-  const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((offers) => {
+  const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((all) => {
+    const offers = all.toSorted(
+      (one, other) => Number(Boolean(whyClosed(one))) - Number(Boolean(whyClosed(other))),
+    );
     // Cheaper strangers must not push the offers that the user can order off the list.
     const endorsed = offers.filter(({ endorsedBy }) => endorsedBy?.length).slice(0, perModel);
     return offers.filter((offer, at) => at < perModel || endorsed.includes(offer));
@@ -190,7 +206,7 @@ export function printGpuListings(
       `${gpuLabelOf(listing)}${listing.interruptible ? "*" : ""}`,
       `${listing.gpusPerMachine}`,
       `${listing.gpusPerMachine * listing.machines}`,
-      `${listing.isFreeShared ? "≤" : ""}${listing.freeGpus ?? "?"}`,
+      whyClosed(listing) ?? `${listing.isFreeShared ? "≤" : ""}${listing.freeGpus ?? "?"}`,
       formatCost(listing.ratePerHour, token),
       `${listing.provider}${listing.protocol === undefined ? "" : "!"}`,
       listing.node.slice(0, 10),

@@ -82,3 +82,19 @@ it("a chart of payments loses none at the edges of its period, whatever that per
     assert.match(amounts.join(""), seconds === 0 ? /^3$/ : /^10{10,47}2$/);
   }
 });
+
+it("a drained node's GPUs are not free, and do not set the lowest price", () => {
+  const cheap = {
+    address: "0x1",
+    offer: anOffer({ rates: { gpuHour: 1n, vCpuHour: 0n } }),
+  } as unknown as MarketNode;
+  const other = { address: "0x2", offer: anOffer() } as unknown as MarketNode;
+  const heard = (health: string) => ({ heartbeat: { protocol: PROTOCOL, freeGpus: 1, health } }) as Presence;
+  const presence = new Map([
+    [cheap.address, heard("draining")],
+    [other.address, heard("healthy")],
+  ]);
+  assert.partialDeepStrictEqual(gpuModelsOf([cheap, other], presence), [
+    { free: 1, online: 1, from: 2_800_000n },
+  ]);
+});

@@ -18,6 +18,7 @@ import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import { GroupRecords } from "./groups/group-records.ts";
 import { withUntouchedMembers } from "./groups/member-store.ts";
+import { type GroupSummary, summarizeGroups } from "./groups/summary.ts";
 import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
 import { findNextJob, isHoldingMachine } from "./machines/succession.ts";
@@ -38,6 +39,7 @@ import {
   lastRunPerMachine,
   loadSelectedRecords,
   type RecordSelector,
+  readHeads,
   runsReusing,
   withOpenRecords,
 } from "./record-heads.ts";
@@ -240,6 +242,27 @@ export class Account {
     const isCurrent = (record: RunRecord): boolean => isOwn(record) || !hasRemoteController(record);
     const records = stored.filter((record) => consumers.has(record.consumer) && isCurrent(record));
     return this.#join(records.sort(newestFirst), ordered);
+  }
+
+  /** Sums up the sweeps and lists of all keys and allowances, newest first. It polls no controller, so list the runs first. */
+  async listGroups(): Promise<GroupSummary[]> {
+    const [heads, own, allowances] = await Promise.all([
+      readHeads(this.host.store, false),
+      this.#ordered(),
+      this.allowances?.list(),
+    ]);
+    const ordered = withAllowances(own, allowances);
+    const consumers = new Set(ordered.map(({ consumer }) => consumer));
+    // A line that was edited or removed is no part of its list.
+    const lists = new Set(heads.flatMap(({ trial }) => (trial?.kind === "list" ? trial.sweepId : [])));
+    const groups = await Promise.all([...lists].map((id) => this.host.store.groups.load(id)));
+    const members = groups.flatMap((group) => group?.members ?? []);
+    return summarizeGroups(
+      heads.filter(({ consumer }) => consumers.has(consumer)),
+      ordered.flatMap(({ tasks }) => tasks),
+      new Set(members.flatMap(({ id, isDropped }) => (isDropped ? id : []))),
+      this.now(),
+    );
   }
 
   /** Like `list`, but limited to the runs that have not ended and the runs that `recent` returns. */

@@ -7,6 +7,7 @@ import type { AccountView } from "./account-view.ts";
 import { admit, propose } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, pickRunOrGroup, type RunGroup, singleRunNeededError } from "./groups/group.ts";
+import type { GroupSummary } from "./groups/summary.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
 import { LocalRuns } from "./local-runs.ts";
@@ -108,6 +109,12 @@ export class Dekuper {
     await this.fullAccount.check();
     const runs = (await this.fullAccount.listAll(selection)).filter(({ isListed }) => isListed);
     return Promise.all(runs.map((run) => withCurrentTrust(this.fullAccount, run)));
+  }
+
+  /** @internal Sums up each sweep and list that this machine knows, newest first, without reading its finished members. */
+  async listGroups(): Promise<GroupSummary[]> {
+    await this.fullAccount.check();
+    return this.fullAccount.listGroups();
   }
 
   /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. For a sweep, use `findGroup`. */

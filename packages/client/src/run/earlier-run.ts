@@ -35,7 +35,7 @@ export function listRelevantRuns(
         .filter((head) => belongsToProject(head, submission.origin))
         .slice(0, MAX_SEARCHED_RUNS);
       // `findResumableRun` looks no further than the last success.
-      const success = own.findIndex(({ hasSucceeded }) => hasSucceeded);
+      const success = own.findIndex(({ endKind }) => endKind === "succeeded");
       return [...called.slice(0, 1), ...(success < 0 ? own : own.slice(0, success + 1))];
     });
   return account.listRecent(choose, isStrict);

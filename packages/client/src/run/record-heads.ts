@@ -1,5 +1,6 @@
 /** Selects records by their short summaries, called heads, so that queries stay fast as an account's history grows. */
 import type { Hex } from "viem";
+import { kindOf } from "./groups/record.ts";
 import type { RecordStore } from "./host.ts";
 import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
 import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
@@ -11,12 +12,25 @@ export function headOf(record: RunRecord): RecordHead {
   const { id, consumer, parent, name, createdAt, origin, round, reuses, folder } = record;
   const run = runOf(record);
   const ordered = run && { taskId: run.taskId, orders: ordersIn(record) };
-  const hasSucceeded = record.end?.kind === "succeeded";
   const isAtRest = record.isClosed === true && !hasClearSecrets(record);
-  const head = { id, consumer, name, createdAt, origin, round, reuses, folder, hasSucceeded, isAtRest };
-  const trial = record.trial && { sweepId: record.trial.sweepId, sweep: record.trial.sweep };
-  return { ...head, ...ordered, ...(parent && { parent }), ...(trial && { trial }) };
+  const { trial, controller, end } = record;
+  return {
+    ...{ id, consumer, name, createdAt, origin, round, reuses, folder, isAtRest },
+    ...ordered,
+    ...(parent && { parent }),
+    ...(trial && {
+      trial: { sweepId: trial.sweepId, sweep: trial.sweep, number: trial.number, kind: kindOf(trial) },
+    }),
+    ...(controller?.lease && { controllerOrder: controller.lease.taskId }),
+    ...(end && { endKind: end.kind }),
+  };
 }
+
+const newestFirst = (one: RecordHead, other: RecordHead): number => other.createdAt - one.createdAt;
+
+/** Returns the summaries of all records, newest first. See `RecordStore` for `isStrict`. */
+export const readHeads = async (store: RecordStore, isStrict: boolean): Promise<RecordHead[]> =>
+  ((await store.heads?.(isStrict)) ?? (await store.all(isStrict)).map(headOf)).sort(newestFirst);
 
 /** Reads the records that `choose` picks. See `RecordStore` for `isStrict`. */
 export async function loadSelectedRecords(
@@ -26,7 +40,7 @@ export async function loadSelectedRecords(
 ): Promise<RunRecord[]> {
   const all = store.heads === undefined ? await store.all(isStrict) : undefined;
   const heads = all?.map(headOf) ?? (await store.heads?.(isStrict)) ?? [];
-  const chosen = choose(heads.sort((one, other) => other.createdAt - one.createdAt));
+  const chosen = choose(heads.sort(newestFirst));
   const byId = all && new Map(all.map((record) => [record.id, record]));
   const records = await Promise.all(chosen.map(({ id }) => byId?.get(id) ?? store.load(id)));
   return records.filter((record) => record !== undefined);

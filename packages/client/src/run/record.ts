@@ -392,8 +392,11 @@ export interface RecordHead
   /** The id of the first order for the run's machine. It and `orders` are missing until the run is ordered. */
   readonly taskId?: Hex | undefined;
   readonly orders?: readonly Hex[] | undefined;
-  readonly trial?: Pick<Trial, "sweepId" | "sweep"> | undefined;
-  readonly hasSucceeded: boolean;
+  readonly trial?:
+    | (Pick<Trial, "sweepId" | "sweep" | "number"> & { readonly kind: "sweep" | "list" | "roles" })
+    | undefined;
+  readonly controllerOrder?: Hex | undefined;
+  readonly endKind?: EndKind | undefined;
   /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;
 }

@@ -6,6 +6,7 @@
 import type { Hex } from "viem";
 import { isOver, type RunSummary } from "../chain/runs.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
+import { isFolded, unfoldedMembers } from "./groups/summary.ts";
 import { type ConsumerOrders, sanitizeName } from "./overview.ts";
 import { labelOf, type RecordHead } from "./record.ts";
 
@@ -15,6 +16,8 @@ export interface RunSelection {
   readonly texts?: readonly string[];
   /** How many of each key's newest runs to include. */
   readonly newest?: number;
+  /** Leaves out the members of sweeps and lists, except those under way and one of each group. */
+  readonly foldsGroups?: boolean;
 }
 
 /** Records and orders that only make sense together: a run with its moves, or all runs of a kept machine. */
@@ -35,16 +38,23 @@ const PRINTED_ID = /^0x[0-9a-f]{8}/i;
  * because they may belong to managed runs.
  */
 export function selectRuns(
-  heads: readonly RecordHead[],
+  all: readonly RecordHead[],
   ordered: readonly ConsumerOrders[],
-  { texts = [], newest = texts.includes("") ? RUNS_PER_NAME : 0 }: RunSelection,
+  { texts = [], newest = texts.includes("") ? RUNS_PER_NAME : 0, foldsGroups }: RunSelection,
   hasControllers: boolean,
 ): { readonly heads: RecordHead[]; readonly skipped: Set<Hex> } {
+  const shown = new Set(foldsGroups ? unfoldedMembers(all) : []);
+  const isLeftOut = (head: RecordHead): boolean => foldsGroups === true && isFolded(head) && !shown.has(head);
+  const heads = all.filter((head) => !isLeftOut(head));
   const byConsumer = Map.groupBy(heads, ({ consumer }) => consumer);
   const chosen = new Set(heads.filter(({ parent }) => parent !== undefined));
-  const skipped = new Set<Hex>();
+  const skipped = new Set(all.flatMap((head) => (isLeftOut(head) && head.orders) || []));
+  for (const { orders = [] } of heads) for (const order of orders) skipped.delete(order);
   for (const { key, consumer, tasks } of ordered) {
-    const machines = machinesOf(byConsumer.get(consumer) ?? [], tasks);
+    const machines = machinesOf(
+      byConsumer.get(consumer) ?? [],
+      tasks.filter(({ taskId }) => !skipped.has(taskId)),
+    );
     const matches = new Set(texts.flatMap((text) => (text === "" ? [] : matching(machines, key, text))));
     let newer = 0;
     for (const machine of machines) {

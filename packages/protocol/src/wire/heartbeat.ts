@@ -36,7 +36,7 @@ const heartbeatSchema = z.object({
   seq: count(2 ** 53 - 1),
   /** Unix milliseconds. */
   issuedAt: count(2 ** 53 - 1),
-  /** Number of free GPUs. */
+  /** Number of GPUs that can be ordered now. */
   freeGpus: count(1_000_000),
   leases: count(1_000_000),
   health: nodeHealthSchema.optional(),

@@ -65,7 +65,7 @@ export class RecordIndex {
 
   #save(entries: Entries): void {
     this.#unsaved = 0;
-    const stored = { version: 2, own: [...entries.values()] };
+    const stored = { version: 3, own: [...entries.values()] };
     tryOrUndefined(() => replaceFile(this.#path, JSON.stringify(stored), false));
   }
 }
@@ -73,7 +73,7 @@ export class RecordIndex {
 function load(path: string): Entries {
   const parse = (): Entries | undefined => {
     const stored = tryParseJson<{ version: number; own: Entry[] }>(readFileSync(path, "utf8"));
-    return stored?.version === 2 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
+    return stored?.version === 3 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
   };
   return tryOrUndefined(parse) ?? new Map();
 }

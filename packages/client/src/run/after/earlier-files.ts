@@ -37,7 +37,7 @@ async function listEarlierRuns(account: Account, origin: Origin): Promise<Earlie
     const own = heads.filter((head) => head.folder !== undefined && sharesRepository(head, origin));
     // Many tries of one step must not hide the step before it.
     const successes = Map.groupBy(
-      own.filter(({ hasSucceeded }) => hasSucceeded),
+      own.filter(({ endKind }) => endKind === "succeeded"),
       ({ name }) => name,
     );
     const newest = [...successes.values()].flatMap(([first]) => first ?? []);

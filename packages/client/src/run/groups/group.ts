@@ -103,15 +103,6 @@ export function groupOf(
 export const isInSameGroup = ({ record: one }: TrialRun, { record: other }: TrialRun): boolean =>
   one.trial.sweepId === other.trial.sweepId;
 
-/** Returns the cost of a run and, if it is a trial, of that trial's other attempts in its group. */
-export function costOfAttempts(runs: readonly InternalOverview[], run: InternalOverview): bigint {
-  if (!isTrialRun(run)) return run.cost;
-  const attempts = trialsNamed(runs, run.record.trial.sweep, run.record.origin).filter(
-    (other) => other.name === run.name && isInSameGroup(run, other),
-  );
-  return totalCostOf(attempts);
-}
-
 /** Returns the trials that a project has run under a sweep's name, newest first. */
 export const trialsNamed = (
   runs: readonly InternalOverview[],
