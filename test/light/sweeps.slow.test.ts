@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { after, describe, it } from "node:test";
+import { parseTaskFile } from "@dekuper/protocol";
+import { renderGeneratedTaskFile } from "../../cli/src/task/generated-file.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
@@ -38,7 +40,7 @@ describe("a sweep", { concurrency: 2 }, () => {
     await user.run("run", file, "--wait", "--env", "A=0", "--env", "B=0", "--to", "results/smoke");
     rmSync(user.path("results"), { recursive: true });
     await user.run("run", file, "--sweep", "A=1,3", "--sweep", "B=5", "--to", "results/grid");
-    user.write({ "other.task.yaml": "" });
+    user.write({ "other.task.yaml": renderGeneratedTaskFile(parseTaskFile("duration: 1m"), "dekuper run") });
     const widened = [file, "--sweep", "B=5", "--sweep", "A=3,2,1", "--duration", "20m"];
 
     await t.test("the plan and the launch have only the new value", async () => {
@@ -133,10 +135,52 @@ describe("a sweep", { concurrency: 2 }, () => {
   });
 });
 
-describe("a list of commands", () => {
-  it("runs each line as a job, in the folder where it was typed, and no more at once than allowed", async () => {
+describe("a sweep with a failure", { concurrency: 2 }, () => {
+  it("ignores its own logs, notices edited settings, and runs only that trial after a fix", async (t) => {
     const { user } = await network.consumer();
-    const lines = ["# evaluations", "cat ../data/a,b >out", "", "sh score.sh \\", "  2; pwd >>out"];
+    user.write({
+      "fit.sh": "[ $N != 2 ] || exit 3; echo step 1 val_loss 0.$N",
+      "conf/mnli.task.yaml": "lr: 1",
+    });
+    // A record cannot compare a project with a link file by file.
+    await user.shell("git init -q; ln -s fit.sh link").output();
+    const sweep = [user.task("fit", "sh fit.sh", { inputs: ["."] }), "--sweep", "N=1..3"];
+    const planned = (...flags: string[]) => user.json<Sweep>("plan", ...sweep, ...flags).then(actionsOf);
+    await user.shell(`dekuper run ${sweep.join(" ")} --yes 2>errors | tee log >/dev/null`).output();
+
+    await t.test("the failure is printed when it happens", async () => {
+      assert.match(user.read("errors"), /^✗ fit-2 \(N=2\): /m);
+      assert.match(user.read("log"), /dekuper run .*--only-failed/);
+    });
+
+    await t.test(
+      "its logs and its table are no change, but a settings file is, whatever its name",
+      async () => {
+        await user.shell("dekuper show fit --csv >table.csv").output();
+        assert.deepEqual(await planned(), ["keep fit-1", "launch fit-2", "keep fit-3"]);
+        user.write({ "conf/mnli.task.yaml": "lr: 2" });
+        const text = await said(user, ["plan", ...sweep]);
+        assert.match(text, /changed code.*fit-1.* Changed files: conf\/mnli\.task\.yaml\. .*--only-failed/);
+      },
+    );
+
+    await t.test("the mended trial joins the others, and the table has each one's code", async () => {
+      user.write({ "fit.sh": "echo step 1 val_loss 0.0$N" });
+      const mended = await user.json<Sweep>("run", ...sweep, "--only-failed");
+      assert.deepEqual(actionsOf(mended), ["keep fit-1", "launch fit-2", "keep fit-3"]);
+      assert.equal(await countOrders(user), 4);
+      assert.match(
+        await user.run("show", "fit"),
+        /CODE .*\nfit-2 +2 +0\.02 .* v2 .*\nfit-1 .* v1 .*\nfit-3 .* v1 /,
+      );
+      assert.match(user.read("fit-sweep/fit-2/log"), /0\.02/);
+      assert.match(readdirSync(user.path("fit-sweep/earlier")).join(), /^fit-2-\w{8}$/);
+    });
+  });
+
+  it("as a list, runs each line in the folder where it was typed, and only an edited line again", async () => {
+    const { user } = await network.consumer();
+    const lines = ["# evaluations", "cat ../data/a,b >out", "", "sh score.sh \\", "  2; pwd >>out", "ehco 3"];
     user.write({
       ".gitignore": "data/\n",
       "data/a,b": "ignored by git\n",
@@ -144,10 +188,16 @@ describe("a list of commands", () => {
       "sub/evals.txt": lines.join("\r\n"),
     });
     await user.shell("git init -q").output();
+    const inside = user.with({ project: user.path("sub") });
     const flags =
-      "--commands evals.txt --max-parallel 1 --image busybox --cpu 1 --memory 256Mi --storage 1Gi --yes";
-    await user.shell(`cd sub && dekuper run ${flags}`).output();
-    assert.equal(user.read("sub/evals-sweep/evals-1/output/sub/out"), "ignored by git\n");
-    assert.match(user.read("sub/evals-sweep/evals-2/output/sub/out"), /^score 2\n.*\/sub\n$/);
+      "--commands evals.txt --max-parallel 2 --image busybox --cpu 1 --memory 256Mi --storage 1Gi";
+    const text = await said(inside, ["run", ...flags.split(" ")], 1);
+    assert.match(text, /✗ evals-3 \(ehco 3\): .*not found.* JOB COMMAND COST RESULT evals-1 cat /);
+    assert.equal(inside.read("evals-sweep/evals-1/output/sub/out"), "ignored by git\n");
+    assert.match(inside.read("evals-sweep/evals-2/output/sub/out"), /^score 2\n.*\/sub\n$/);
+    inside.write({ "evals.txt": lines.join("\n").replace("ehco", "echo") });
+    const mended = await inside.json<Sweep>("run", ...flags.split(" "));
+    assert.deepEqual(actionsOf(mended), ["keep evals-1", "keep evals-2", "launch evals-4"]);
+    assert.doesNotMatch(await inside.run("show", "evals"), /ehco|failed/);
   });
 });

@@ -78,6 +78,7 @@ const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   trust: '`trust="anyone"`',
   resume: "`resume=True`",
   rerun: "`rerun=True`",
+  "only-failed": "`only_failed=True`",
   "trust-saved": "`trust_saved=True`",
   replace: '`if_running="replace"`',
   new: '`if_running="new"`',

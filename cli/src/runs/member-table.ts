@@ -9,13 +9,21 @@ import type { Terminal } from "../output/terminal.ts";
 import { shortRunId, withAllowancePrefix } from "./find-run.ts";
 import { formatRunState, runJson } from "./run-view.ts";
 
+const MAX_NAMED_TRIALS = 3;
+
 /** Returns the name by which the other members reach a replica, such as `rollout-0`. */
 export const memberNameOf = ({ local, name }: Pick<RunOverview, "local" | "name">): string =>
   local?.trial?.replica?.name ?? name;
 
-/** Returns the argument for a hint: the name of a replica's whole group, or any other run's id. */
+/** Returns the argument for a hint: the name of a member's whole group, or any other run's id. */
 export const groupNameOrId = (run: RunOverview): string =>
-  run.local?.trial?.replica ? withAllowancePrefix(run, run.local.trial.sweep) : shortRunId(run);
+  run.local?.trial ? withAllowancePrefix(run, run.local.trial.sweep) : shortRunId(run);
+
+/** Returns the arguments that name these runs. Many trials of one sweep get its name instead of their ids. */
+export const argumentsFor = (runs: readonly RunOverview[]): string[] =>
+  [...Map.groupBy(runs, (run) => (run.sweep ? withAllowancePrefix(run, run.sweep) : run.id))].flatMap(
+    ([name, own]) => (own.length > MAX_NAMED_TRIALS ? name : own.map(shortRunId)),
+  );
 
 export function printMembers(out: Terminal, group: RunGroup, token: Token): void {
   printTable(

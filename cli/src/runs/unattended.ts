@@ -2,7 +2,8 @@ import type { RunOverview } from "@dekuper/client";
 import { isUnattended } from "@dekuper/client/internal/runs";
 import { plural } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
-import { shortRunId, withAllowancePrefix } from "./find-run.ts";
+import { withAllowancePrefix } from "./find-run.ts";
+import { argumentsFor } from "./member-table.ts";
 
 const MAX_NAMED_RUNS = 3;
 
@@ -21,6 +22,6 @@ export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): 
   out.line();
   out.warningParagraph(`${subject} ${waits} without a supervisor, so nothing will start ${them}.`);
   out.paragraph(
-    `\`dekuper attach ${stranded.map(shortRunId).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
+    `\`dekuper attach ${argumentsFor(stranded).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
   );
 }

@@ -3,6 +3,7 @@ import type { UnfetchedResult } from "@dekuper/client/internal/results";
 import { formatTime, plural } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { shortRunId } from "./find-run.ts";
+import { argumentsFor } from "./member-table.ts";
 
 const MAX_NAMED_RESULTS = 5;
 
@@ -27,6 +28,6 @@ export function printUnfetched(out: Terminal, results: readonly UnfetchedResult[
 
 /** Returns the command that downloads these results, if there are any. */
 export function fetchCommandsFor(results: readonly UnfetchedResult[]): string[] {
-  const ids = results.map(({ run }) => shortRunId(run)).toReversed();
-  return ids.length === 0 ? [] : [`dekuper ${ids.length === 1 ? "fetch" : "attach"} ${ids.join(" ")}`];
+  const ids = argumentsFor(results.map(({ run }) => run).toReversed());
+  return ids.length === 0 ? [] : [`dekuper ${results.length === 1 ? "fetch" : "attach"} ${ids.join(" ")}`];
 }

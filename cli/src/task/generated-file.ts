@@ -41,9 +41,13 @@ export async function readGeneratedTaskFile(
   });
   if (read === undefined) return undefined;
   const text = read.replaceAll("\r\n", "\n"); // git may check the file out with CRLF line endings
+  return { text, file: parseTaskFile(read, basename(path)), isEdited: !isUneditedTaskFile(text) };
+}
+
+export function isUneditedTaskFile(read: string): boolean {
+  const text = read.replaceAll("\r\n", "\n");
   const [header = "", checksum] = CHECKSUM_HEADER.exec(text) ?? [];
-  const isEdited = checksum !== checksumOf(text.slice(header.length));
-  return { text, file: parseTaskFile(read, basename(path)), isEdited };
+  return checksum === checksumOf(text.slice(header.length));
 }
 
 /**

@@ -13,6 +13,7 @@ export const sweepOptions = [
     "--metric <name>",
     "metric that ranks the trials, such as val_acc; add :max or :min, and :best or :last, to say how",
   ],
+  ["--only-failed", "after a fix, keep the trials that have succeeded, and run only the others"],
   ["--rerun", "run the trials that have succeeded again, instead of keeping them"],
 ] as const;
 

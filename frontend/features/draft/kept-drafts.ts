@@ -38,6 +38,7 @@ const DRAFT_TEXT_FORMAT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     recipe: "object?",
     editedHere: "array?",
     sweep: "string?",
+    onlyFailed: "boolean?",
     duration: "string?",
     fitted: "object?",
     resume: "string?",

@@ -1,6 +1,5 @@
 import type { Proposal, RunOptions, SupervisorEvent } from "@dekuper/client";
-import { formatPathList, type IfRunningChoice } from "@dekuper/client/internal/runs";
-import { describeTrial } from "@dekuper/client/internal/tasks";
+import type { IfRunningChoice } from "@dekuper/client/internal/runs";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { useState } from "react";
@@ -20,6 +19,7 @@ import { describeProgress } from "../watch/order-progress.ts";
 import { FindingsDialog } from "./findings-dialog.tsx";
 import { placeOrder } from "./place-order.ts";
 import { PriceConfirmation, priceOfOrder, unusedFilesOf } from "./price-question.tsx";
+import { RerunQuestion } from "./rerun-question.tsx";
 
 export interface OrderIntent extends Pick<RunOptions, "trust" | "allow"> {
   readonly draft: Draft;
@@ -32,7 +32,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
   const supervision = useSupervision();
   const step = useRotationStep();
   const namesake = useQuestion<undefined, IfRunningChoice>();
-  const rerun = useQuestion<{ kept: string; unseen: string }, boolean>();
+  const rerun = useQuestion<Proposal, boolean>();
   const price = useQuestion<Proposal>();
   const consent = useSecretConsent();
   const strangers = useStrangerConsent();
@@ -66,14 +66,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
       };
       return placeOrder(dekuper, draft, {
         choose: () => namesake.ask(undefined),
-        askToRerun: (kept, unseen) =>
-          rerun.ask({
-            kept: formatPathList(
-              kept.map(({ name, values }) => `${name} (${describeTrial(values)})`),
-              12,
-            ),
-            unseen: new Intl.ListFormat("en").format(unseen),
-          }),
+        askToRerun: rerun.ask,
         confirm,
         confirmSecrets: consent.confirmSecrets,
         confirmStrangers: strangers.confirmStrangers,
@@ -116,16 +109,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
         title="Keep the trials that have succeeded?"
         onClose={rerun.dismiss}
       >
-        <div className="stack">
-          <p>Already run with this code and data: {rerun.asked?.question.kept}.</p>
-          {rerun.asked?.question.unseen && (
-            <p>Dekuper cannot see changes in {rerun.asked.question.unseen}.</p>
-          )}
-          <Button variant="primary" onClick={() => rerun.asked?.answer(false)}>
-            Keep them, and run only what is missing
-          </Button>
-          <Button onClick={() => rerun.asked?.answer(true)}>Run them again, and pay for them</Button>
-        </div>
+        {rerun.asked && <RerunQuestion proposal={rerun.asked.question} onAnswer={rerun.asked.answer} />}
       </Dialog>
       <Dialog open={proposal !== undefined} title="Order at this price?" onClose={price.dismiss}>
         {proposal?.price && (

@@ -15,18 +15,24 @@ import { usePlaceOrder } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /**
- * Returns the draft from which this browser ordered a run. A sweep's draft is narrowed to this run's trial. If the run
- * resumed an earlier run, the returned draft resumes this run in turn.
+ * Returns the draft from which this browser ordered a run. A trial that has not succeeded runs again in its sweep. Any other
+ * trial, and one that `change` resumes, becomes a run of its own. If the run resumed an earlier run, the returned draft
+ * resumes this run in turn.
  */
 async function draftForRerun(
   access: AccountSigner,
-  { id, taskId, local }: RunOverview,
+  { id, taskId, local, end }: RunOverview,
+  change: ((draft: Draft) => Draft) | undefined,
 ): Promise<Draft | undefined> {
   const draft = await draftOfRun(access, local ?? { id: taskId, origin: {} });
   if (draft === undefined) return undefined;
-  const { env } = taskFileOf(draft, local?.trial?.position);
+  const trial = local?.trial;
+  if (trial && draft.sweep && end?.kind !== "succeeded" && !(change?.(draft) ?? draft).resume)
+    return { ...draft, onlyFailed: true };
+  const { env, command } = taskFileOf(draft, trial?.position);
+  const hasOverrides = `${command}` !== `${taskFileOf(draft).command}`;
   return {
-    ...(local?.trial ? withFields(draft, { name: local.name, env }) : draft),
+    ...(trial ? withFields(draft, { name: local.name, env, ...(hasOverrides && { command }) }) : draft),
     sweep: undefined,
     resume: draft.resume && (id as Hex),
   };
@@ -42,7 +48,7 @@ export function useRerun(run: RunOverview, spec: TaskSpec | undefined) {
   const { mutate, isPending, error } = useMutation({
     mutationFn: async (change: ((draft: Draft) => Draft) | undefined) => {
       if (access === undefined) return;
-      const own = await draftForRerun(access, run);
+      const own = await draftForRerun(access, run, change);
       const ratePerHour = totalRateOf(run.tasks.slice(0, 1));
       const isShort = async () =>
         shortfallOf(await readCommitments(access.market, access.key.account.address), {

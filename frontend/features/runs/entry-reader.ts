@@ -50,7 +50,7 @@ export class RunDetailsLoader {
   want(runs: readonly RunOverview[], wanted: DetailLevel): void {
     for (const run of runs) {
       const name = `${wanted} ${idOf(run)} ${run.phase}`;
-      if (this.#asked.has(name) || (wanted === "values" && run.isActive)) continue;
+      if (this.#asked.has(name) || run.tasks.length === 0 || (wanted === "values" && run.isActive)) continue;
       this.#asked.add(name);
       this.valuesLeft += Number(wanted === "values");
       this.#add({ run, wanted, tries: 1 });
@@ -94,7 +94,8 @@ export class RunDetailsLoader {
     }
     if (run.phase !== "ended" && run.phase !== "warm") return true;
     const hasEnd = entry.end !== undefined || (await this.#readEnd(run, isSilent));
-    if (entry.lastLine !== undefined || !mayAsk) return hasEnd;
+    const isRead = entry.lastLine !== undefined && (entry.hasExtremes || wanted === "row");
+    if (isRead || !mayAsk) return hasEnd;
     const summary = await summaryOf(dekuper, run, wanted === "row" ? MAX_ROW_LOG_BYTES : undefined);
     return hasEnd && (summary !== undefined || wanted === "row" || run.isSuperseded);
   }

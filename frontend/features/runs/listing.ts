@@ -5,7 +5,20 @@
 import type { RunOverview } from "@dekuper/client";
 import { mainMetricName } from "@dekuper/client/internal/progress";
 import { type GroupMember, groupOf } from "@dekuper/client/internal/runs";
-import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal/tasks";
+import {
+  describeResult,
+  describeTrial,
+  parseTrialCode,
+  type RankedTrial,
+  type Ranking,
+  type ReportedTrial,
+  rankTrials,
+  readGoal,
+  type TrialTally,
+  type TrialValues,
+  tallyOf,
+  trialStateOf,
+} from "@dekuper/client/internal/tasks";
 import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
@@ -23,10 +36,7 @@ export interface RunListOptions {
   readonly opened: ReadonlySet<string>;
 }
 
-export interface SweepTrial extends GroupMember {
-  /** Its last value of the sweep's metric. */
-  readonly value: number | undefined;
-}
+export type SweepTrial = RankedTrial<GroupMember & ReportedTrial>;
 
 export interface Sweep {
   readonly id: string;
@@ -38,8 +48,11 @@ export interface Sweep {
   /** The runs of `trials`, followed by their earlier attempts. */
   readonly runs: readonly RunOverview[];
   readonly cost: bigint;
+  readonly tally: TrialTally;
+  /** Missing for a task with roles, and while the list is sorted by another metric. */
+  readonly ranking?: Ranking<GroupMember & ReportedTrial> | undefined;
   readonly metric: string;
-  /** The best run's value of `metric`, or the sweep's sort key if the list is sorted by another metric. */
+  /** The score or the mean of `best`, or the sweep's sort key if the list is sorted by another metric. */
   readonly value: number | undefined;
   readonly best: TrialValues | undefined;
   /** True if all trials with a value have the same one, so that none is the best. */
@@ -48,6 +61,13 @@ export interface Sweep {
 }
 
 export type RunListRow = { readonly run: RunOverview; readonly isTrial?: true } | { readonly sweep: Sweep };
+
+/** More curves than this cannot be told apart in one chart. */
+const MAX_COMPARED_TRIALS = 50;
+
+/** Returns the runs that a sweep's checkbox selects. */
+export const comparedRunsOf = ({ runs }: Sweep): RunOverview[] =>
+  runs.filter(({ tasks }) => tasks.length > 0).slice(0, MAX_COMPARED_TRIALS);
 
 export const sortMetricOf = ({ by }: SortOrder): string | undefined => /^metric (.*)$/s.exec(by)?.[1];
 
@@ -61,7 +81,7 @@ export const metricNamesOf = (runs: readonly RunOverview[], entries: RunListEntr
 /** Returns the default sort order for a column. For a metric, its name decides whether low or high values come first. */
 export function defaultSortOrder(by: string): SortOrder {
   const metric = sortMetricOf({ by, isDescending: true });
-  return { by, isDescending: metric === undefined || rankTrials([], metric).direction !== "min" };
+  return { by, isDescending: metric === undefined || readGoal(metric).direction !== "min" };
 }
 
 /** Sorts items by a numeric key. Items with a missing or non-finite key, such as diverged runs, come last. */
@@ -88,40 +108,45 @@ export function summarizeSweep(
   entries: RunListEntries,
 ): Sweep {
   const { members, cost } = groupOf(name, runs, (run) => trialOf(run, entries)?.values ?? {});
-  const trials = members.map((member) => {
-    const { last = new Map(), end } = entries.get(idOf(member.run)) ?? {};
-    return { ...member, figures: last, endKind: (end ?? member.run.end)?.kind };
-  });
+  // A line that was edited or removed is no part of its list.
+  const isGone = ({ run: { local, isActive } }: GroupMember) =>
+    local?.trial?.kind === "list" && local.trial.isDropped && !isActive;
+  const trials = members
+    .filter((member) => !isGone(member))
+    .map((member) => {
+      const { name, phase, local } = member.run;
+      const { last = new Map(), end = member.run.end } = entries.get(idOf(member.run)) ?? {};
+      const state = trialStateOf(phase, end?.kind);
+      const known = { name, state, result: describeResult(state, end?.kind), endKind: end?.kind };
+      return { ...member, ...known, figures: last, code: parseTrialCode(local?.trial?.code).version };
+    });
+  const shared = { id, name, cost, tally: tallyOf(trials.map(({ state }) => state)) };
+  const inOrder = (first: readonly GroupMember[]) => [...new Set([...first.map(({ run }) => run), ...runs])];
   const seatOf = ({ run }: GroupMember): number | undefined => trialOf(run, entries)?.replica?.seat;
   if (trials.some((trial) => seatOf(trial) !== undefined)) {
-    const seated = trials.toSorted((one, other) => (seatOf(one) ?? 0) - (seatOf(other) ?? 0));
-    const metric = mainMetricName(seated[0]?.figures ?? new Map()) ?? "";
-    const valued = seated.map((one) => ({
-      ...one,
-      value: lastMetricValue(entries.get(idOf(one.run)), metric),
-    }));
-    const ordered = [...new Set([...valued.map(({ run }) => run), ...runs])];
-    const result = { metric, value: valued[0]?.value, best: undefined, isTied: false, diverged: 0 };
-    return { id, name, hasRoles: true, trials: valued, runs: ordered, cost, ...result };
+    const bySeat = (one: GroupMember, other: GroupMember) => (seatOf(one) ?? 0) - (seatOf(other) ?? 0);
+    const metric = mainMetricName(trials.toSorted(bySeat)[0]?.figures ?? new Map()) ?? "";
+    const seated = rankTrials(trials, `${metric}:last`).ranked.toSorted(bySeat);
+    const result = { metric, value: seated[0]?.value, best: undefined, isTied: false, diverged: 0 };
+    return { ...shared, hasRoles: true, trials: seated, runs: inOrder(seated), ...result };
   }
-  const { metric, ranked, best, isTied } = rankTrials(trials);
-  const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
+  const ranking = rankTrials(trials);
+  const { metric, ranked, best, isTied, means } = ranking;
   return {
-    id,
-    name,
+    ...{ ...shared, ranking, metric, isTied },
     hasRoles: false,
     trials: ranked,
-    runs: [...new Set([...ranked.map(({ run }) => run), ...runs])],
-    cost,
-    metric,
-    value: (isTied ? ranked[0] : best)?.value,
-    best: best?.values,
-    isTied,
-    diverged,
+    runs: inOrder(ranked),
+    value: best || isTied ? (means[0]?.mean ?? (best ?? ranked[0])?.score) : undefined,
+    best: best && means.length !== 1 ? (means[0] ?? best).values : undefined,
+    diverged: ranked.filter(({ isDiverged }) => isDiverged).length,
   };
 }
 
-/** Builds the list's rows from `runs`, which must be newest first. A sweep gets one row, in the position of its first run. */
+/**
+ * Builds the list's rows from `runs`, which must be newest first. A sweep gets one row, in the position of its first run. Runs
+ * that were never ordered get none, but count in their sweep's.
+ */
 export function runListRowsOf(
   runs: readonly RunOverview[],
   entries: RunListEntries,
@@ -132,7 +157,7 @@ export function runListRowsOf(
     const { sweep = "", values = {} } = trialOf(run, entries) ?? {};
     const words = `${run.allowance ?? ""}/${run.name} ${sweep} ${describeTrial(values)}`.toLowerCase();
     const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
-    return isFound && (state === "all" || run.isActive === (state === "running"));
+    return isFound && run.tasks.length > 0 && (state === "all" || run.isActive === (state === "running"));
   };
   // Sort by position rather than by time, so that runs started in the same second keep their order.
   const places = new Map(runs.map((run, at) => [run, -at]));
@@ -154,7 +179,10 @@ export function runListRowsOf(
   );
   return sortByKey(groups, ({ key }) => key, order).flatMap(
     ({ id, all, shown, first, key }): RunListRow[] => {
-      if (all.length === 1) return [{ run: first }];
+      const isAlone = trialOf(first, entries)?.replica
+        ? all.filter(({ tasks }) => tasks.length > 0).length === 1
+        : all.length === 1;
+      if (isAlone) return [{ run: first }];
       const sweep = summarizeSweep(id, trialOf(first, entries)?.sweep ?? first.name, all, entries);
       const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
       return [
@@ -162,7 +190,7 @@ export function runListRowsOf(
           sweep:
             metric === undefined || metric === sweep.metric
               ? sweep
-              : { ...sweep, metric, value: key, best: undefined, isTied: false },
+              : { ...sweep, ranking: undefined, metric, value: key, best: undefined, isTied: false },
         },
         ...(opened.has(id) ? trials.map((run) => ({ run, isTrial: true as const })) : []),
       ];

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import { mainMetricName } from "@dekuper/client/internal/progress";
-import { describeTrial } from "@dekuper/client/internal/tasks";
+import { describeTally, describeTrial, type TrialTally } from "@dekuper/client/internal/tasks";
 import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
@@ -19,7 +19,8 @@ import type { RunListEntry } from "../watch/entries.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";
-import { lastMetricValue, type Sweep } from "./listing.ts";
+import { comparedRunsOf, lastMetricValue, type Sweep } from "./listing.ts";
+import { RepeatButton } from "./repeat-button.tsx";
 import styles from "./runs.module.css";
 
 /** Props shared by all rows. Rows are mounted during scrolling, so they receive their data instead of starting queries. */
@@ -143,21 +144,37 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
   );
 }
 
+function sweepHeadline({ running, waiting, failed, stopped, ended }: TrialTally) {
+  if (running || waiting)
+    return { title: describeTally(running ? { running } : { waiting: waiting ?? 0 }), tone: "info" } as const;
+  if (failed) return { title: describeTally({ failed }), tone: "bad" } as const;
+  return stopped || ended
+    ? ({ title: "Ended", tone: "neutral" } as const)
+    : ({ title: "Done", tone: "good" } as const);
+}
+
 /** Summarizes a sweep or a task with roles in one row. `entry` holds the details of its best run, or of its lead. */
 export function SweepRow({
-  sweep: { id, name, hasRoles, runs, cost, metric, value, best, isTied, diverged },
+  sweep,
   entry,
   reader,
   isOpen,
   onToggle,
   ...row
 }: RowProps & { sweep: Sweep; isOpen: boolean; onToggle: () => void }) {
-  const running = runs.filter(({ isActive }) => isActive).length;
-  const count = new Set(runs.map((run) => run.name)).size;
+  const { id, name, hasRoles, runs, trials, tally, ranking, cost, metric, value, best, isTied, diverged } =
+    sweep;
   const end = hasRoles ? (entry?.end ?? runs[0]?.end) : undefined;
-  const { title, tone } = end ? endHeadline(end) : { title: "Ended", tone: "neutral" as const };
-  useOnRowSeen(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
-    reader?.want(runs, "values"),
+  const { title, tone } = end && !tally.running ? endHeadline(end) : sweepHeadline(tally);
+  const isMixed = !hasRoles && Object.keys(tally).length > 1;
+  const scoreName = ranking?.means.length ? "mean " : ranking?.rankedBy === "best" ? "best " : "";
+  const size =
+    ranking?.isRanked === false
+      ? `List of ${counted(trials.length, "job")}`
+      : `Sweep of ${counted(trials.length, "run")}`;
+  useOnRowSeen(
+    `${describeTally(tally)} ${runs.length} ${runs.filter(({ isActive }) => isActive).length} ${reader !== undefined}`,
+    () => reader?.want(runs, "values"),
   );
   return (
     <article className={styles.run} aria-label={name}>
@@ -165,16 +182,17 @@ export function SweepRow({
         type="checkbox"
         aria-label={`Compare ${name}`}
         checked={row.isTicked}
-        onChange={({ target }) => row.onTick(runs.map(idOf), target.checked)}
+        onChange={({ target }) => row.onTick(comparedRunsOf(sweep).map(idOf), target.checked)}
       />
       <div className={styles.name}>
         <Link href={{ pathname: "/runs", query: { sweep: id } }} prefetch={false}>
           {name}
         </Link>
-        <small>{hasRoles ? counted(count, "member") : `Sweep of ${counted(count, "run")}`}</small>
+        <small>{hasRoles ? counted(trials.length, "member") : size}</small>
       </div>
       <div className={styles.state}>
-        <Badge tone={running > 0 ? "info" : tone}>{running > 0 ? `${running} running` : title}</Badge>
+        <Badge tone={tone}>{title}</Badge>
+        {isMixed && <small title={describeTally(tally)}>{describeTally(tally)}</small>}
         {best && <small>Best: {describeTrial(best)}</small>}
         {isTied && <small>No best: all have the same {metric}</small>}
         {diverged > 0 && <small>{diverged} diverged</small>}
@@ -187,7 +205,7 @@ export function SweepRow({
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatMetricValue(value)}</span>
-        <small>{value !== undefined && metric}</small>
+        <small>{value !== undefined && scoreName + metric}</small>
       </div>
       <div className={styles.cost}>
         <span>{formatMoney(cost, row.token)}</span>
@@ -196,6 +214,7 @@ export function SweepRow({
         <Button size="small" aria-expanded={isOpen} onClick={onToggle}>
           {isOpen ? "Hide runs" : "Show runs"}
         </Button>
+        <RepeatButton sweep={sweep} />
       </div>
     </article>
   );

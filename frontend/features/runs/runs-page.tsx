@@ -29,6 +29,7 @@ import { idOf } from "../watch/run-states.ts";
 import { Comparison } from "./comparison.tsx";
 import { RunDetailsLoader } from "./entry-reader.ts";
 import {
+  comparedRunsOf,
   defaultSortOrder,
   metricNamesOf,
   type RunListRow,
@@ -94,8 +95,8 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set([query.sweep ?? []].flat()));
   const runs = useMemo(() => all.filter(({ tasks }) => tasks.length > 0), [all]);
   const rows = useMemo(
-    () => runListRowsOf(runs, entries, { search, state, order, opened }),
-    [runs, entries, search, state, order, opened],
+    () => runListRowsOf(all, entries, { search, state, order, opened }),
+    [all, entries, search, state, order, opened],
   );
   const metrics = useMemo(() => metricNamesOf(runs, entries), [runs, entries]);
   const compared = useMemo(() => runs.filter((run) => ticked.has(idOf(run))), [runs, ticked]);
@@ -121,7 +122,7 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
           key={id}
           sweep={row.sweep}
           entry={entries.get(idOf(trials[0] as RunOverview))}
-          isTicked={trials.every((run) => ticked.has(idOf(run)))}
+          isTicked={comparedRunsOf(row.sweep).every((run) => ticked.has(idOf(run)))}
           isOpen={opened.has(id)}
           onToggle={() => setOpened(toggled(opened, id))}
           {...shared}

@@ -1,10 +1,19 @@
 import type { RunOverview } from "@dekuper/client";
-import { describeTrial } from "@dekuper/client/internal/tasks";
+import {
+  describeTally,
+  describeTrial,
+  describeWinner,
+  type TrialMean,
+  trialsCsv,
+} from "@dekuper/client/internal/tasks";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import Link from "next/link";
-import { useEffect, useMemo } from "react";
+import { useEffect, useMemo, useState } from "react";
+import { stringToBytes } from "viem";
 import { Badge } from "../../ui/badge.tsx";
+import { Button } from "../../ui/button.tsx";
 import { Section } from "../../ui/page.tsx";
+import { saveAs } from "../../ui/save-as.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { formatMetricValue } from "../charts/curve.ts";
 import { describeMachine } from "../run/use-spec.ts";
@@ -13,6 +22,7 @@ import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";
 import { type SweepTrial, summarizeSweep, trialOf } from "./listing.ts";
+import { RepeatButton } from "./repeat-button.tsx";
 
 interface SweepSummaryProps {
   readonly id: string;
@@ -30,12 +40,16 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
     const name = runs[0] && trialOf(runs[0], entries)?.sweep;
     return name === undefined ? undefined : summarizeSweep(id, name, runs, entries);
   }, [id, all, entries]);
-  useEffect(
-    () => reader?.want(sweep?.runs.filter(({ tasks }) => tasks.length > 0) ?? [], "values"),
-    [reader, sweep],
-  );
-  const { shown, pager } = usePages(sweep?.trials ?? []);
+  useEffect(() => reader?.want(sweep?.runs ?? [], "values"), [reader, sweep]);
+  const [wantsFailed, setWantsFailed] = useState(false);
+  const isFiltered = wantsFailed && sweep?.tally.failed !== undefined;
+  const { shown, pager } = usePages(sweep?.trials.filter(({ isFailed }) => isFailed || !isFiltered) ?? []);
   if (sweep === undefined) return null;
+  const { ranking, metric, tally } = sweep;
+  const isByBest = ranking?.rankedBy === "best";
+  const hasVersions = new Set(sweep.trials.map(({ code }) => code)).size > 1;
+  const winner = ranking && describeWinner(ranking);
+  const isActive = sweep.runs.some((run) => run.isActive);
   const stateOf = ({ run }: SweepTrial) => {
     const { end } = entries.get(idOf(run)) ?? {};
     const { title, tone } = end && !run.isActive ? endHeadline(end) : runHeadline(run, {}, now);
@@ -47,7 +61,7 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
   };
   const columns: Column<SweepTrial>[] = [
     {
-      title: sweep.hasRoles ? "Member" : "Trial",
+      title: sweep.hasRoles ? "Member" : ranking?.isRanked ? "Trial" : "Job",
       cell: ({ run, values }) => (
         <>
           <Link href={`/runs/${run.id}`} prefetch={false}>
@@ -58,19 +72,40 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
       ),
     },
     { title: "State", cell: stateOf },
-    {
-      title: sweep.metric || "Metric",
-      isNumeric: true,
-      cell: ({ value }) => (value === undefined ? "" : formatMetricValue(value)),
-    },
-    { title: "Cost", isNumeric: true, cell: ({ cost }) => formatMoney(cost, token) },
+    ...(sweep.trials.some(({ score }) => score !== undefined) ? scoreColumns(metric, isByBest) : []),
+    ...(hasVersions ? [{ title: "Code", isNumeric: true, cell: ({ code }: SweepTrial) => `v${code}` }] : []),
+    { title: "Cost", isNumeric: true, isOptional: isByBest, cell: ({ cost }) => formatMoney(cost, token) },
   ];
-  const total = `Total: ${formatMoney(sweep.cost, token)}${sweep.runs.some(({ isActive }) => isActive) ? " so far" : ""}`;
   return (
     <Section
-      title={`${sweep.hasRoles ? "Members of" : "Sweep"} ${sweep.name}`}
-      aside={<strong>{total}</strong>}
+      title={`${sweep.hasRoles ? "Members of" : ranking?.isRanked ? "Sweep" : "List"} ${sweep.name}`}
+      aside={<strong>{`Total: ${formatMoney(sweep.cost, token)}${isActive ? " so far" : ""}`}</strong>}
     >
+      {ranking && (
+        <div className="row spread">
+          <p>
+            {describeTally(tally)}. {winner?.values && <strong>{winner.values} </strong>}
+            {winner && `${winner.claim}${isActive ? " so far" : ""}.`}
+          </p>
+          <div className="row">
+            {tally.failed && (pager || isFiltered) && (
+              <Button size="small" onClick={() => setWantsFailed(!isFiltered)}>
+                {isFiltered ? "Show all" : "Show failed"}
+              </Button>
+            )}
+            <Button
+              size="small"
+              onClick={() => saveAs(`${sweep.name}.csv`, stringToBytes(trialsCsv(ranking, token)))}
+            >
+              Download CSV
+            </Button>
+            <RepeatButton sweep={sweep} />
+          </div>
+        </div>
+      )}
+      {ranking && ranking.means.length > 1 && metric !== "" && (
+        <Means metric={metric} means={ranking.means} />
+      )}
       <Table
         label={`${sweep.hasRoles ? "Members" : "Trials"} of ${sweep.name}`}
         columns={columns}
@@ -79,5 +114,44 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
         footer={pager}
       />
     </Section>
+  );
+}
+
+const valueText = (value: number | undefined): string =>
+  value === undefined ? "" : formatMetricValue(value);
+
+function scoreColumns(metric: string, isByBest: boolean): Column<SweepTrial>[] {
+  const last = { isNumeric: true, cell: ({ value }: SweepTrial) => valueText(value) };
+  if (!isByBest) return [{ ...last, title: metric }];
+  const best = ({ peak }: SweepTrial) =>
+    peak && (
+      <>
+        {valueText(peak.value)}
+        <small>step {peak.step.toLocaleString("en")}</small>
+      </>
+    );
+  return [
+    { title: `Best ${metric}`, isNumeric: true, cell: best },
+    { ...last, title: "Last" },
+  ];
+}
+
+/** The mean of each setting over its seeds or folds, best first. */
+function Means({ metric, means }: { metric: string; means: readonly TrialMean<unknown>[] }) {
+  const { shown, pager } = usePages(means);
+  const columns: Column<TrialMean<unknown>>[] = [
+    { title: "Values", cell: ({ values }) => describeTrial(values) },
+    { title: `Mean ${metric}`, isNumeric: true, cell: ({ mean }) => valueText(mean) },
+    { title: "Std", isNumeric: true, cell: ({ deviation }) => valueText(deviation) },
+    { title: "Trials", isNumeric: true, cell: ({ count, trials }) => `${count} of ${trials.length}` },
+  ];
+  return (
+    <Table
+      label="Means"
+      columns={columns}
+      rows={shown}
+      keyOf={({ values }) => describeTrial(values)}
+      footer={pager}
+    />
   );
 }

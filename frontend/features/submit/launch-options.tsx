@@ -29,13 +29,34 @@ export function LaunchOptions(props: Props) {
           label="Sweep"
           name="sweep"
           placeholder="One run"
-          hint="A run for each value of a variable: LR=1e-3,1e-4"
+          hint="A run for each combination of values: LR=1e-3,1e-4 SEED=1..3"
           value={draft.sweep ?? ""}
           error={problems.sweep}
           onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
         />
+        <OnlyFailedSwitch {...props} />
       </div>
     </details>
+  );
+}
+
+/** Appears once a sweep has successes that a change of its code would run again. */
+function OnlyFailedSwitch({ draft, onChange, plan: { task } }: Props) {
+  const isOffered = draft.onlyFailed || task?.repeat?.trials.some(({ canKeep }) => canKeep);
+  if (!draft.sweep || !isOffered) return null;
+  return (
+    <label className={styles.switch}>
+      <input
+        type="checkbox"
+        name="onlyFailed"
+        checked={draft.onlyFailed === true}
+        onChange={({ target }) => onChange({ ...draft, onlyFailed: target.checked })}
+      />
+      <span>
+        Run only the trials that have not succeeded
+        <span className="muted">The others stay in the sweep, with the code that they had.</span>
+      </span>
+    </label>
   );
 }
 

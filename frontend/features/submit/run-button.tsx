@@ -1,4 +1,5 @@
 import { shortfallOf } from "@dekuper/client";
+import { formatCount } from "@dekuper/client/internal/tasks";
 import { costOf, formatCost } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
@@ -24,7 +25,7 @@ interface Props {
 
 /** The button that orders the run at the displayed price. It first asks the user to sign in and deposit, if needed. */
 export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
-  const { task, found, ratePerHour, runs, controller, trust, isCurrent } = plan;
+  const { task, found, ratePerHour, runs, trials, controller, trust, isCurrent } = plan;
   const token = usePaymentToken();
   const { key } = useKey();
   const supervision = useSupervision();
@@ -59,7 +60,8 @@ export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
     ? isAsking || clicked !== undefined
     : clicked !== undefined && !isPaid && (isAsking || key === undefined || isShort || hasGas === false);
   if (mustAsk !== isAsking) setAsking(mustAsk);
-  const verb = found?.hires === 0 ? "Wait, then run" : runs > 1 ? `Run all ${runs}` : "Run";
+  const share = `${runs < trials ? `${formatCount(runs)} of` : "all"} ${formatCount(trials)}`;
+  const verb = found?.hires === 0 ? "Wait, then run" : trials > 1 ? `Run ${share}` : "Run";
   return (
     <>
       {token && isShort && !mustRotate && (

@@ -105,7 +105,7 @@ function DraftForm(open: OpenDraft) {
       </div>
       <section className={styles.side} aria-label="Machine and price" ref={side}>
         <div className={styles.machine}>
-          <MachineFields isSweep={plan.runs > 1} {...editing} />
+          <MachineFields isSweep={plan.trials > 1} {...editing} />
           <p className={`muted ${styles.size}`}>{describeMachine(plan)}</p>
         </div>
         <div className={styles.action}>
@@ -114,7 +114,10 @@ function DraftForm(open: OpenDraft) {
             draft={draft}
             plan={plan}
             readFiles={readFiles}
-            onPlaced={() => draft.resume && onChange({ ...draft, resume: undefined })}
+            onPlaced={() =>
+              (draft.resume || draft.onlyFailed) &&
+              onChange({ ...draft, resume: undefined, onlyFailed: undefined })
+            }
           />
         </div>
         <div className={styles.notices}>

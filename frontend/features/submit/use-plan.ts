@@ -13,7 +13,7 @@ import {
   priceOffers,
   totalRateOf,
 } from "@dekuper/client/internal/offers";
-import type { ResumeSummary } from "@dekuper/client/internal/runs";
+import type { ResumeSummary, SweepPlan } from "@dekuper/client/internal/runs";
 import { loginsOf, type PreparedTask, trialsOf } from "@dekuper/client/internal/tasks";
 import { DekuperError, envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
@@ -24,7 +24,7 @@ import { isFormEditable } from "../draft/edit.ts";
 import { describeUncheckedData } from "../draft/recipe.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
-import { runOptionsOf, submissionsOf } from "../order/place-order.ts";
+import { proposeRepeat, runOptionsOf, submissionsOf } from "../order/place-order.ts";
 import { useConnectionsContext } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useUserTrust } from "../trust/use-trust.ts";
@@ -35,7 +35,11 @@ const PRICING_DEBOUNCE_MS = 400;
 const PRICE_POLL_INTERVAL_MS = 20_000;
 const NO_OFFER_POLL_INTERVAL_MS = 5_000;
 
-type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
+type LoadedTask = PreparedTask & {
+  readonly resumed?: ResumeSummary | undefined;
+  /** Set for a sweep that has run before. */
+  readonly repeat?: SweepPlan | undefined;
+};
 
 type PlannedOffers = PricedOffers & Pick<Proposal, "controller">;
 
@@ -44,8 +48,10 @@ export interface Plan {
   readonly file: TaskFile | undefined;
   /** The services for which the task needs credentials that only the CLI has. */
   readonly logins: readonly string[];
-  /** Number of runs: more than one for a sweep. */
+  /** The number of runs to pay for. */
   readonly runs: number;
+  /** The number of a sweep's trials, with those that have run before. A single run counts as one. */
+  readonly trials: number;
   readonly task: LoadedTask | undefined;
   readonly found: FoundOffers | undefined;
   /** The price of one run, in token base units per hour. If the run must wait for a machine, this is the task's rate cap. */
@@ -79,7 +85,7 @@ export function usePlan(typed: Draft): Plan {
   const {
     id,
     file,
-    runs = 1,
+    trials = 1,
     mistake,
   } = useMemo(() => ({ id: crypto.randomUUID(), ...tryParseDraft(draft) }), [draft]);
   const logins = file ? loginsOf(file) : [];
@@ -105,6 +111,8 @@ export function usePlan(typed: Draft): Plan {
     staleTime: Number.POSITIVE_INFINITY,
   });
   const task = canLoad ? loaded.data?.task : undefined;
+  // If all trials are kept, the price is that of running them again.
+  const runs = task?.repeat?.trials.filter(({ action }) => action === "launch").length || trials;
   // Nodes measure the connections between them only for an account that has a balance.
   const hasBalance = Boolean(useCommitments().data?.free);
   const request =
@@ -154,13 +162,14 @@ export function usePlan(typed: Draft): Plan {
     : task?.rateCap && mayWait
       ? priceAt(task, task.rateCap)
       : undefined;
-  const isSame = (["yaml", "sweep", "duration", "managed", "isPreselected"] as const).every(
+  const isSame = (["yaml", "sweep", "onlyFailed", "duration", "managed", "isPreselected"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
   );
   return {
     file,
     logins,
     runs,
+    trials,
     task,
     found,
     controller: found?.controller,
@@ -185,8 +194,13 @@ async function loadTaskForPlan(
   draft: Draft,
   options: Pick<RunOptions, "trust" | "signal">,
 ): Promise<LoadedTask> {
-  const [first] = submissionsOf(draft, options);
-  if (draft.resume === undefined) return first.load(dekuper.account.access(), undefined);
+  const submissions = submissionsOf(draft, options);
+  const [first] = submissions;
+  if (draft.resume === undefined) {
+    const task = await first.load(dekuper.account.access(), undefined);
+    const proposal = await proposeRepeat(dekuper, submissions, { ...options, onlyFailed: draft.onlyFailed });
+    return { ...task, repeat: proposal?.sweep };
+  }
   const { task, resume } = await dekuper.propose(first, { ...options, resume: draft.resume });
   return { ...task, resumed: resume };
 }
@@ -209,9 +223,9 @@ async function proposeManagedRun(
   return proposal;
 }
 
-function tryParseDraft(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {
+function tryParseDraft(draft: Draft): { file?: TaskFile; trials?: number; mistake?: Error } {
   try {
-    return { file: taskFileOf(draft), runs: trialsOf(sweepsOf(draft)).length };
+    return { file: taskFileOf(draft), trials: trialsOf(sweepsOf(draft)).length };
   } catch (error) {
     return { mistake: error as Error };
   }

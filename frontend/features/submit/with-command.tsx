@@ -14,6 +14,7 @@ export function CliInstructions({ draft }: { draft: Draft }) {
   const { yaml, duration, resume, managed } = open;
   const flags = [
     ...sweepsOf(open).flatMap((sweep) => ["--sweep", sweep]),
+    ...(open.sweep && open.onlyFailed ? ["--only-failed"] : []),
     ...(duration ? ["--duration", duration] : []),
     ...(resume ? ["--resume"] : []),
     ...(managed ? ["--managed"] : []),

@@ -1,3 +1,4 @@
+import { outlinesOf } from "@dekuper/client/internal/tasks";
 import type { RunNote } from "@dekuper/protocol";
 import { useSyncExternalStore } from "react";
 import type { Hex } from "viem";
@@ -11,8 +12,9 @@ export interface RunListEntry {
   readonly note?: RunNote | null | undefined;
   /** The GPU model, as the driver reports it. */
   readonly gpu?: string | undefined;
-  /** The last point of each metric. */
+  /** The last point of each metric, and with `hasExtremes` its lowest and highest too. */
   readonly last?: MetricCurves | undefined;
+  readonly hasExtremes?: boolean | undefined;
   /** The last log line of the worker that failed, or of the first worker if none did. */
   readonly lastLine?: string | undefined;
   readonly end?: EndSummary | undefined;
@@ -67,8 +69,10 @@ export async function persistEntry(id: Hex, change: RunListEntry): Promise<void>
   );
 }
 
-export const lastPointsOf = (figures: MetricCurves): MetricCurves =>
-  new Map([...figures].map(([name, points]) => [name, points.slice(-1)]));
+export const metricsEntryOf = (figures: MetricCurves): RunListEntry => ({
+  last: outlinesOf(figures),
+  hasExtremes: true,
+});
 
 function subscribe(listener: () => void): () => void {
   void load();

@@ -10,7 +10,7 @@ import {
   traceTraining,
 } from "@dekuper/client/internal/progress";
 import type { RunNote, Usage } from "@dekuper/protocol";
-import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
+import { entryOf, metricsEntryOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { joinMetrics, type MetricCurves } from "./figures.ts";
 import { idOf } from "./run-states.ts";
 import { orderKey, readSummary, type Summary, summaries } from "./summaries.ts";
@@ -40,7 +40,7 @@ export async function summaryOf(
   const summary = await (run.isSuperseded
     ? summaries.get(id)
     : readSummary(dekuper.read(run).access, id, run, mostBytes));
-  if (summary) await persistEntry(id, { last: lastPointsOf(summary.figures), lastLine: summary.lastLine });
+  if (summary) await persistEntry(id, { ...metricsEntryOf(summary.figures), lastLine: summary.lastLine });
   return summary;
 }
 

@@ -11,6 +11,7 @@ import { printRolesPlan } from "../../runs/plan/roles-plan.ts";
 import { waitsByDefault } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
+import { ownFileTestOf } from "../../task/own-files.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "../../task/resume-flag.ts";
 import { sweepWithArray, withSlurmFlag } from "../../task/slurm-script.ts";
 import { taskFlagsOf } from "../../task/task-flags.ts";
@@ -47,6 +48,8 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     sweep: values,
     to: flags.to,
     rerun: flags.rerun,
+    onlyFailed: flags.onlyFailed,
+    isOwnFile: trials && (await ownFileTestOf(context, wanted.path, options.file, flags.commands)),
     signal: context.signal,
     onEvent: new Reporter(context).show,
   });
@@ -74,7 +77,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       for (const run of others) out.paragraph(describeActiveRun(session, run));
       const command = withOptions(
         withSlurmFlag(wanted.again, args, task.warnings),
-        flags.rerun ? "--rerun" : "",
+        flags.rerun ? "--rerun" : flags.onlyFailed ? "--only-failed" : "",
       );
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);
       out.line();

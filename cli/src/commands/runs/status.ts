@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import type { UnfetchedResult } from "@dekuper/client/internal/results";
+import { formatCount } from "@dekuper/client/internal/tasks";
 import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { isInstalled } from "../../base/optional-packages.ts";
@@ -89,7 +90,10 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
     const active = listed.filter(
       ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
     );
-    const runs = active.map(async (run) => ({ ...run, gpu: (await rentedGpusOf(session, run)).gpu }));
+    const runs = active.map(async (run) => ({
+      ...run,
+      gpu: waitingSweepOf(run) ? undefined : (await rentedGpusOf(session, run)).gpu,
+    }));
     const unfetched = await session.dekuper.findUnfetched(listed, context.signal);
     return { runs: await Promise.all(runs), unfetched, token: session.token };
   } catch (problem) {
@@ -101,6 +105,10 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
     return hasNoMarket ? { runs: [] } : { runs: [], problem };
   }
 }
+
+/** Returns the id of a waiting trial's sweep, whose waiting trials share a row. */
+const waitingSweepOf = ({ phase, local }: RunOverview): string | undefined =>
+  phase === "waiting" && !local?.trial?.replica ? local?.trial?.sweepId : undefined;
 
 export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token: Token): void {
   const rateOf = ({ leases }: RunOverview): bigint =>
@@ -117,15 +125,18 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
       { title: "PER HOUR", right: true },
       { title: "SO FAR", right: true, spare: 2 },
     ],
-    runs.map((run) => [
-      withAllowancePrefix(run),
-      ...project.cellOf(run),
-      shortRunId(run),
-      formatRunState(out, run),
-      run.gpu ?? "-",
-      formatMoney(rateOf(run), token),
-      formatMoney(run.cost, token),
-    ]),
+    [...Map.groupBy(runs, (run) => waitingSweepOf(run) ?? run).values()].map((alike) => {
+      const run = alike.at(-1) as ActiveRun;
+      return [
+        withAllowancePrefix(run, alike.length > 1 ? run.sweep : run.name),
+        ...project.cellOf(run),
+        alike.length > 1 ? `${formatCount(alike.length)} runs` : shortRunId(run),
+        formatRunState(out, run),
+        run.gpu ?? "-",
+        formatMoney(rateOf(run), token),
+        formatMoney(run.cost, token),
+      ];
+    }),
   );
   // The trials of a managed sweep share one controller.
   const controllers = new Map(

@@ -11,6 +11,7 @@ import {
   goalOf,
   isJobList,
   outlinesOf,
+  parseTrialCode,
   type TrialState,
   type TrialTally,
   type TrialValues,
@@ -21,6 +22,7 @@ import { inParallel, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { WARNING_NOTICES } from "../../runs/reporter.ts";
+import { rememberOutputFiles } from "../../task/own-files.ts";
 import { reportSweep, type TrialResult } from "./sweep-answer.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
 import { abbreviate, MAX_SHOWN_TRIALS } from "./sweep-table.ts";
@@ -105,6 +107,8 @@ export async function followTrials(
     const local = await run.local();
     known.push({ ...local, values: values?.[at] ?? local.trial?.values ?? {} });
   }
+  const names = new Set(known.map(({ name, trial }) => trial?.sweep ?? name));
+  await rememberOutputFiles(context, [...names].join(" "));
   const isList = isJobList(known);
   const progress = new SweepProgress(context, runs.length, isList);
   const following = known.map((local, at) => followTrial(context, runs[at] as RunHandle, local, progress));
@@ -119,12 +123,13 @@ export async function followTrials(
   const attempts = Map.groupBy(listed, memberOf);
   const wanted = metric === undefined ? [] : [goalOf(metric).metric];
   const results: TrialResult[] = [];
-  await inParallel(known.entries(), MAX_OPEN_RESULTS, async ([at, { id, name, values }]) => {
+  await inParallel(known.entries(), MAX_OPEN_RESULTS, async ([at, { id, name, values, trial }]) => {
     const [end, run] = [ends[at] as TrialEnd, byId.get(id)];
     const hasMetrics = end.folder !== "" && (metric !== undefined || !isList);
     const state = stateOf(end);
     results[at] = {
       ...{ ...end, name, values, state },
+      code: parseTrialCode(trial?.code).version,
       result: end.isKept && !end.problem ? "succeeded earlier" : describeResult(state, end.endKind),
       figures: hasMetrics ? outlinesOf(await metricsOnDisk(join(end.folder, "output"), wanted)) : new Map(),
       cost: ((run && attempts.get(memberOf(run))) ?? []).reduce((sum, { cost }) => sum + cost, 0n),
@@ -135,9 +140,10 @@ export async function followTrials(
     ends[at]?.endKind === "succeeded" ? [] : (byId.get(id) ?? []),
   );
   const failed = unfinished.find(({ local }) => local?.hasCheckpoint) ?? unfinished[0];
+  const hasSuccesses = unfinished.length < known.length;
   // Advice is optional, and must not hide results that have been paid for.
-  const failure = failed && (await explainFailedTrial(context, failed, again).catch(() => undefined));
-  const names = new Set(known.map(({ name, trial }) => trial?.sweep ?? name));
+  const failure =
+    failed && (await explainFailedTrial(context, failed, hasSuccesses, again).catch(() => undefined));
   return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
 }
 

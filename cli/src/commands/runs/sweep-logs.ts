@@ -4,6 +4,7 @@ import { createLogSanitizer } from "../../output/log-filter.ts";
 import { MergedLog } from "../../output/merged-log.ts";
 import { type GroupHandler, groupName } from "../../runs/find-group.ts";
 import { readLogTail } from "../../runs/log-tail.ts";
+import { rememberOutputFiles } from "../../task/own-files.ts";
 import { forEachMember, requireMembers } from "./each-member.ts";
 import { supervisorLog } from "./supervisor-log.ts";
 import { readRank } from "./worker.ts";
@@ -22,6 +23,7 @@ export const groupLogs: GroupHandler<LogsOptions> = async (context, group, _, op
   const { follow = false, worker, tail = "all", supervisor } = options;
   const { out, progress, signal } = context;
   const { dekuper } = await context.session();
+  await rememberOutputFiles(context, group.name, true);
   const lines = tail === "all" ? Number.POSITIVE_INFINITY : Number(tail);
   if (supervisor) {
     const all = group.members.map(({ run }) => run);

@@ -77,6 +77,7 @@ export function describeEarlierTrials(
     unseenInputs.length > 0 &&
       `Dekuper cannot see changes in ${new Intl.ListFormat("en").format(unseenInputs)}.`,
     trials.some(({ action }) => action === "keep") &&
+      trials.every(({ reason }) => reason !== "unfinished") &&
       msg`To run the kept trials again, add ${option("rerun")}.`,
     line("Following what is under way", ({ action }) => action === "follow"),
     line("Resuming", ({ action }) => action === "resume"),
@@ -84,6 +85,8 @@ export function describeEarlierTrials(
       line(head, ({ action, reason }) => action === "launch" && reason === why),
     ),
     changedInputs.length > 0 && `Changed files: ${formatPathList(changedInputs)}.`,
+    trials.some(({ canKeep }) => canKeep) &&
+      msg`To keep what has succeeded, and run only the rest, add ${option("only-failed")}.`,
     resumable.length > 0 &&
       msg`With ${option("resume")}, ${formatPathList(resumable)} would continue from the last save.`,
     stillRunning.length > 0 &&

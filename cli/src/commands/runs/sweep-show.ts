@@ -3,6 +3,7 @@ import {
   describeResult,
   isJobList,
   outlinesOf,
+  parseTrialCode,
   rankTrials,
   readGoal,
   trialStateOf,
@@ -14,6 +15,7 @@ import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, unambiguousRunName } from "../../runs/find-run.ts";
 import { printConditions, runJson } from "../../runs/run-view.ts";
+import { rememberOutputFiles } from "../../task/own-files.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
 import { printRanking, printTotal, printWinner, rankingJson, type TrialRow } from "./sweep-table.ts";
 
@@ -27,10 +29,14 @@ type ShownTrial = TrialRow & { readonly run: RunOverview };
 /** `wanted` names the metrics to read besides the losses. Without it, none is read. */
 async function readTrials(
   context: CommandContext,
-  { members }: RunGroup,
+  group: RunGroup,
   wanted: readonly string[] | undefined,
 ): Promise<ShownTrial[]> {
   const dekuper = await context.dekuper();
+  // A line that was edited or removed is no part of its list.
+  const members = group.members.filter(
+    ({ run }) => group.kind !== "list" || run.isActive || !run.local?.trial?.isDropped,
+  );
   const trials: ShownTrial[] = [];
   await inParallel(members.entries(), MAX_READ_AT_ONCE, async ([at, { run, values, cost }]) => {
     const { name, phase, queue, leases, local, end: { kind: endKind } = {} } = run;
@@ -46,7 +52,8 @@ async function readTrials(
     const state = trialStateOf(phase, endKind);
     const place = queue && state === "waiting" ? ` (#${queue.position})` : "";
     const result = state === "running" ? phase : describeResult(state, endKind) + place;
-    trials[at] = { run, name, values, cost, figures, endKind, state, result, folder: local?.folder };
+    const code = parseTrialCode(local?.trial?.code).version;
+    trials[at] = { run, name, values, cost, code, figures, endKind, state, result, folder: local?.folder };
   });
   return trials;
 }
@@ -60,6 +67,7 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
 ) => {
   const session = await context.session();
   const { token } = session;
+  await rememberOutputFiles(context, group.name, csv || context.out.json);
   // Python polls for the trials' states.
   const needsMetrics = csv || goals.length > 0 || !(isJobList(group.members) || context.env.DEKUPER_POLLING);
   if (needsMetrics) context.progress.step("reading the metrics");
@@ -71,7 +79,11 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
   // Advice is optional, and must not hide the table.
   const failure =
     unfinished && !group.isActive && !csv
-      ? await explainFailedTrial(context, unfinished.run).catch(() => undefined)
+      ? await explainFailedTrial(
+          context,
+          unfinished.run,
+          trials.some(({ state }) => state === "succeeded"),
+        ).catch(() => undefined)
       : undefined;
   const name = groupName(group);
   const bestName = await unambiguousRunName(session, (best ?? unfinished ?? (trials[0] as ShownTrial)).run);

@@ -12,6 +12,7 @@ import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts } from "../../runs/questions.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
+import { ownFileTestOf } from "../../task/own-files.ts";
 import type { ResumeFlags } from "../../task/resume-flag.ts";
 import type { ResolvedTask } from "../../task/task-flags.ts";
 import { followTrials } from "./sweep-follow.ts";
@@ -19,12 +20,17 @@ import { describeEarlierTrials, describeSweep } from "./sweep-messages.ts";
 
 interface SweepFlags
   extends ResumeFlags,
-    Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new" | "rerun", boolean | undefined>>> {
+    Readonly<
+      Partial<
+        Record<"detach" | "stopOnExit" | "replace" | "new" | "rerun" | "onlyFailed", boolean | undefined>
+      >
+    > {
   readonly sweep: readonly string[];
   readonly to?: string | undefined;
   readonly keep?: string | undefined;
   readonly metric?: string | undefined;
   readonly maxParallel?: string | undefined;
+  readonly commands?: string | undefined;
 }
 
 /**
@@ -45,16 +51,19 @@ export async function sweep(
   const swept = wanted.commands ? { commands: wanted.commands } : flags.sweep;
   const values = trialsOf(swept).map(maskTrialValues);
   let isSubmitted = false;
+  const taskOptions = await taskOptionsOf(context, wanted);
   const options = {
     ...launchPrompts(context, session, flags, reporter, (proposal) =>
       describeSweep(proposal, context.out.caller),
     ),
-    ...(await taskOptionsOf(context, wanted)),
+    ...taskOptions,
     to: flags.to,
     resume: flags.resume,
     earlier: flags.earlier,
     previous: flags.previous,
     rerun: flags.rerun,
+    onlyFailed: flags.onlyFailed,
+    isOwnFile: await ownFileTestOf(context, wanted.path, taskOptions.file, flags.commands),
     maxParallel: flags.maxParallel === undefined ? wanted.array?.maxParallel : Number(flags.maxParallel),
     onEvent: (event: Parameters<Reporter["show"]>[0]) => (isSubmitted ? undefined : reporter.show(event)),
   };

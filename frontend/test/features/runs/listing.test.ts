@@ -7,6 +7,7 @@ function sweepWith(...losses: number[]) {
   const runs = losses.map((_, at) => ({
     name: `fit-${at}`,
     cost: 0n,
+    phase: "ended",
     local: { id: `0x${at}`, trial: { values: { LR: `${at}` } } },
   }));
   const entries = losses.map(

@@ -22,6 +22,7 @@ import type { VolumeName } from "../model/volume-keys.ts";
 import { fullAccountOf } from "../run/account-view.ts";
 import { Dekuper } from "../run/dekuper.ts";
 import { findInputMembers } from "../run/groups/input-members.ts";
+import type { OwnFileOptions } from "../run/groups/trial-inputs.ts";
 import { describeTakeover } from "../run/managed/control.ts";
 import type { IfRunningChoice } from "../run/namesakes.ts";
 import { runPickerFor } from "../run/pick-run.ts";
@@ -84,7 +85,7 @@ export interface ConnectOptions {
   readonly after?: NodeDekuper | undefined;
 }
 
-export interface TaskOptions extends RunOptions, AccessCallback {
+export interface TaskOptions extends RunOptions, AccessCallback, OwnFileOptions {
   /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`. Each trial or replica gets a folder in it. */
   readonly to?: string | undefined;
   /** A parsed task to use instead of reading the task file: see `readTaskFile`. */

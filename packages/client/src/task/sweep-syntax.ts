@@ -69,6 +69,26 @@ export function parseSweep(argument: string): SweptName {
   };
 }
 
+/** Splits a text such as `lr=1e-3, 1e-4 prompt="a b"` into one argument for each name. */
+export function splitSweeps(text: string): string[] {
+  const isOpen = (argument: string): boolean => {
+    try {
+      splitAtCommas(argument.replace(/^[^=]*=/, ""));
+      return false;
+    } catch {
+      return true; // a bracket or a quote is not closed yet
+    }
+  };
+  const found: string[] = [];
+  for (const [, space, word = ""] of text.matchAll(/(\s*)(\S+)/g)) {
+    const last = found.at(-1);
+    if (last && (/[,=]/.test(last.slice(-1)) || /^[,=]/.test(word) || isOpen(last)))
+      found[found.length - 1] += `${space}${word}`;
+    else found.push(word);
+  }
+  return found.map((argument) => argument.replace(/\s*=\s*/, "="));
+}
+
 /** Splits at the commas outside brackets and quotes. A quote in the middle of a word, as in `it's`, is an ordinary character. */
 function splitAtCommas(text: string): string[] {
   const items: string[] = [];

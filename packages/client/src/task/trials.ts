@@ -111,6 +111,19 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
 export const trialNameOf = (sweep: string, number: number): string =>
   `${sweep.slice(0, 62 - Math.max(4, `${number}`.length))}-${number}`;
 
+/** What a trial's record says about its code: which version of its sweep's it is, and a digest of its files' listing. */
+export interface TrialCode {
+  readonly version: number;
+  readonly listing: string;
+}
+
+export const formatTrialCode = ({ version, listing }: TrialCode): string => `${version}-${listing}`;
+
+export function parseTrialCode(code = ""): TrialCode {
+  const [version, listing = ""] = code.split("-");
+  return { version: Number(version) || 1, listing };
+}
+
 export const MASKED_VALUE = "***";
 
 /** Returns a trial's values with its secrets masked, for records and for display. */

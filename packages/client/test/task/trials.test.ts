@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
+import { splitSweeps } from "../../src/task/sweep-syntax.ts";
 import { describeTrial, maskTrialValues, taskOfTrial, trialNameOf, trialsOf } from "../../src/task/trials.ts";
 
 const valuesOf = (sweep: string): string[] => trialsOf([sweep]).flatMap((trial) => Object.values(trial));
@@ -55,6 +56,11 @@ describe("the values of a sweep", () => {
   };
   for (const [sweep, message] of Object.entries(refused))
     it(`are refused in ${sweep}`, () => assert.throws(() => trialsOf([sweep]), { code: "USAGE", message }));
+
+  it("are separated by spaces in the app's field, except inside a value", () => {
+    const text = ' lr = 1, 2  p="a = b c",d layers=[1, 2 ] ';
+    assert.deepEqual(splitSweeps(text), ["lr=1, 2", 'p="a = b c",d', "layers=[1, 2 ]"]);
+  });
 
   it("are counted before they are combined", () => {
     assert.equal(trialsOf(["a=1..100", "b=1..100"]).length, 10_000);

@@ -13,7 +13,7 @@ function csvCell(value: CsvCell): string {
   const text = String(value ?? "");
   const isNumber = /^-?\d+(\.\d+)?(e[-+]?\d+)?$/.test(text);
   const safe = !isNumber && /^\s*[=+\-@\t\r\n|]/.test(text) ? `'${text}` : text;
-  // A spreadsheet that splits at semicolons or tabs starts a cell after each, even between these quotes.
-  const whole = safe.replace(/([;\t] *)(?=[=+\-@|])/g, "$1'");
+  // A spreadsheet that splits at semicolons or tabs starts a cell after each, and after a line break, even between these quotes.
+  const whole = safe.replace(/([;\t\r\n] *)(?=[=+\-@|])/g, "$1'");
   return /[",\r\n]|^\s|\s$/.test(whole) ? `"${whole.replaceAll('"', '""')}"` : whole;
 }

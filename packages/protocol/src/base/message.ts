@@ -30,6 +30,7 @@ export type OptionName =
   | "to"
   | "resume"
   | "rerun"
+  | "only-failed"
   | "replace"
   | "new"
   | "interruptible"

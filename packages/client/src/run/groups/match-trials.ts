@@ -3,12 +3,13 @@
  *
  * A number stays with its values, whatever their position in the command, and new values take unused numbers. A trial that
  * has succeeded with the same work is kept, one that is still going is followed, and only the others are launched.
+ * With `onlyFailed`, the trials of the newest group count as the same work, whatever code they had.
  */
 
 import { baseNameOf } from "@dekuper/project/files";
 import { isDekuperError } from "@dekuper/protocol";
 import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
-import { trialNameOf } from "../../task/trials.ts";
+import { formatTrialCode, parseTrialCode, trialNameOf } from "../../task/trials.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import { hasSucceeded } from "../after/predecessor.ts";
 import { isResultGone, unfinishedRun } from "../earlier-run.ts";
@@ -16,7 +17,9 @@ import { compareWork } from "../namesakes.ts";
 import type { InternalOverview } from "../overview.ts";
 import { stopRequestOf } from "../record.ts";
 import type { RunOptions, Submission } from "../submission.ts";
-import { isInSameGroup, type TrialRun, trialsNamed } from "./group.ts";
+import { isInSameGroup, newestFirst, type TrialRun, trialsNamed } from "./group.ts";
+import { indexByValues } from "./trial-history.ts";
+import type { InputsComparer } from "./trial-inputs.ts";
 import { TrialComparer, type WantedTrial } from "./trial-work.ts";
 
 /** What the project's history says about one submitted trial. */
@@ -48,6 +51,7 @@ export interface MatchedSweep {
   readonly group: readonly TrialRun[];
   /** The runs of this sweep's name with values that the submission does not have. */
   readonly unlisted: readonly TrialRun[];
+  readonly inputs: InputsComparer;
 }
 
 type TrialSubmission = Submission & { readonly trial: NonNullable<Submission["trial"]> };
@@ -67,62 +71,85 @@ export async function matchTrials(
   }));
   const [{ trial, origin }] = submissions as [TrialSubmission];
   const history = trialsNamed(runs, trial.sweep, origin);
-  const comparer = new TrialComparer(account, wanted[0] as WantedTrial, options.signal);
-  const claimed = new Set<TrialRun>();
+  const comparer = new TrialComparer(account, options);
+  const mended = options.onlyFailed ? history[0] : undefined;
+  const isSame = async (run: TrialRun, one: WantedTrial): Promise<boolean> =>
+    (mended !== undefined && isInSameGroup(mended, run)) || comparer.hasCodeAndData(run, one);
+  const runsWith = indexByValues(history);
+  /** The unclaimed matches of each combination of values, the best last. */
+  const candidates = new Map<string, TrialMatch[]>();
   const matches: TrialMatch[] = [];
   for (const one of wanted) {
-    const alike = history.filter((run) => !claimed.has(run) && comparer.hasValues(run, one));
-    const match = await bestMatchOf(account, comparer, alike, one, options);
-    for (const run of match.attempts) claimed.add(run);
-    matches.push(match);
+    const key = JSON.stringify(one.values);
+    if (!candidates.has(key)) {
+      const alike = runsWith(one.values).filter((run) => comparer.hasValues(run, one));
+      candidates.set(
+        key,
+        (await matchesOf(account, alike.sort(newestFirst), one, isSame, options)).reverse(),
+      );
+    }
+    matches.push(candidates.get(key)?.pop() ?? { attempts: [], same: [] });
   }
+  const claimed = new Set(matches.flatMap(({ attempts }) => attempts));
   const unlisted = history.filter((run) => !claimed.has(run));
-  let newest = history.find((run) => matches.some(({ same }) => same.includes(run)));
-  for (const run of unlisted) newest ??= (await comparer.hasCodeAndData(run)) ? run : undefined;
+  const same = new Set(matches.flatMap((match) => match.same));
+  const first = wanted[0] as WantedTrial;
+  const newest =
+    mended ?? history.find((run) => same.has(run)) ?? (await findWithCode(comparer, unlisted, first));
+  const group = history.filter((run) => newest !== undefined && isInSameGroup(newest, run));
+  const twin = mended ? await findWithCode(comparer, group, first) : newest;
+  const versionOf = ({ record }: TrialRun): number => parseTrialCode(record.trial.code).version;
+  const version = twin ? versionOf(twin) : 1 + group.reduce((most, run) => Math.max(most, versionOf(run)), 0);
   const numbers = numbersFor(matches, history, unlisted);
-  const entries = submissions.map(async (submission, at) => {
-    const [match, number] = [matches[at] as TrialMatch, numbers[at] as number];
-    const rename = (access: AccountSigner, task: PreparedTask) =>
-      withName(access, task, trialNameOf(trial.sweep, number));
+  const entries: LoadedSubmission[] = [];
+  for (const [at, submission] of submissions.entries()) {
+    const [match, number, { task }] = [
+      matches[at] as TrialMatch,
+      numbers[at] as number,
+      wanted[at] as WantedTrial,
+    ];
+    const name = trialNameOf(trial.sweep, number);
+    const code = formatTrialCode({ version, listing: await comparer.inputs.listingOf(task) });
     const placed: Submission = {
       ...submission,
-      trial: { ...submission.trial, number, position: submission.trial.number },
-      to: folderFor(submission, match, trialNameOf(trial.sweep, number), options),
-      load: async (access, salt) => rename(access, await submission.load(access, salt)),
+      trial: { ...submission.trial, number, code, position: submission.trial.number },
+      to: folderFor(submission, match, name, options),
+      load: async (access, salt) => sealedWithName(access, await submission.load(access, salt), name),
     };
-    return {
-      submission: placed,
-      task: await rename(account.access(), (wanted[at] as WantedTrial).task),
-      match,
-    };
-  });
-  return {
-    entries: await Promise.all(entries),
-    sweepId: newest?.record.trial.sweepId ?? crypto.randomUUID(),
-    group: history.filter((run) => newest !== undefined && isInSameGroup(newest, run)),
-    unlisted,
-  };
+    entries.push({ submission: placed, task: withName(task, name), match });
+  }
+  const sweepId = newest?.record.trial.sweepId ?? crypto.randomUUID();
+  return { entries, sweepId, group, unlisted, inputs: comparer.inputs };
 }
 
-/** Several numbers have the same values if a command lists a value twice, or if release 0.5.0 has renumbered them. */
-async function bestMatchOf(
-  account: Account,
+async function findWithCode(
   comparer: TrialComparer,
+  runs: readonly TrialRun[],
+  wanted: WantedTrial,
+): Promise<TrialRun | undefined> {
+  for (const run of runs) if (await comparer.hasCodeAndData(run, wanted)) return run;
+  return undefined;
+}
+
+/**
+ * Returns a match for each number that has had these values, the best first. There are several if a command lists a value
+ * twice, or if release 0.5.0 has renumbered them.
+ */
+async function matchesOf(
+  account: Account,
   alike: readonly TrialRun[],
   wanted: WantedTrial,
+  isSame: (run: TrialRun, wanted: WantedTrial) => Promise<boolean>,
   options: RunOptions,
-): Promise<TrialMatch> {
+): Promise<TrialMatch[]> {
   const matches: TrialMatch[] = [];
   for (const attempts of Map.groupBy(alike, ({ record }) => record.trial.number).values()) {
     const same: TrialRun[] = [];
-    for (const run of attempts) if (await comparer.hasCodeAndData(run, wanted)) same.push(run);
+    for (const run of attempts) if (await isSame(run, wanted)) same.push(run);
     matches.push({ attempts, same, ...(await findRunToFollow(account, same, wanted, options)) });
   }
-  return (
-    matches.find(({ follows }) => follows) ??
-    matches.find(({ same }) => same.length > 0) ??
-    matches[0] ?? { attempts: [], same: [] }
-  );
+  const rankOf = ({ follows, same }: TrialMatch): number => (follows ? 0 : same.length > 0 ? 1 : 2);
+  return matches.sort((one, other) => rankOf(one) - rankOf(other));
 }
 
 async function findRunToFollow(
@@ -133,7 +160,7 @@ async function findRunToFollow(
 ): Promise<Pick<TrialMatch, "follows" | "doneIn" | "isLost">> {
   const [newest] = same;
   if (newest === undefined) return {};
-  const task = await withName(account.access(), loaded, newest.name);
+  const task = withName(loaded, newest.name);
   const active = same.find(({ isActive, end }) => isActive && end === undefined);
   if (active !== undefined) {
     const hasOtherLimits = async () => (await compareWork(account, active.record, task, signal)) !== "same";
@@ -214,8 +241,17 @@ function folderFor(
 
 const beside = (path: string, name: string): string => path.replace(/[^/\\]*$/, name);
 
-async function withName({ key }: AccountSigner, task: PreparedTask, name: string): Promise<PreparedTask> {
+/** The order is then out of date, but a trial is encrypted anew for its launch. */
+const withName = (task: PreparedTask, name: string): PreparedTask => ({
+  ...task,
+  spec: { ...task.spec, name },
+});
+
+async function sealedWithName(
+  { key }: AccountSigner,
+  task: PreparedTask,
+  name: string,
+): Promise<PreparedTask> {
   if (task.spec.name === name) return task;
-  const sealed = await encryptSpecForOrder(key, { ...task.spec, name }, task.prepaid);
-  return { ...task, ...sealed };
+  return { ...task, ...(await encryptSpecForOrder(key, { ...task.spec, name }, task.prepaid)) };
 }

@@ -5,14 +5,14 @@ import type { StartingPoint } from "../starting-point.ts";
 import type { RunOptions } from "../submission.ts";
 import type { LoadedSubmission, MatchedSweep } from "./match-trials.ts";
 import type { PlannedTrial, SweepPlan } from "./sweep-plan.ts";
-import { changedFilesOf, unseenInputsOf } from "./trial-work.ts";
+import { unseenInputsOf } from "./trial-work.ts";
 
 /** `starts` has the trials that are launched. */
 export async function planOfSweep(
   account: Account,
-  { entries, unlisted }: MatchedSweep,
+  { entries, unlisted, inputs }: MatchedSweep,
   starts: ReadonlyMap<LoadedSubmission, StartingPoint>,
-  { rerun, ifRunning }: RunOptions,
+  { rerun, onlyFailed, ifRunning }: RunOptions,
 ): Promise<SweepPlan> {
   const planned = entries.map(async (entry): Promise<PlannedTrial> => {
     const { submission, task, match: { follows, isLost, same = [], attempts = [] } = {} } = entry;
@@ -25,7 +25,10 @@ export async function planOfSweep(
     const action = start.resumes ? "resume" : "launch";
     const last = attempts.find(({ tasks }) => tasks.length > 0);
     if (last === undefined) return { ...known, action };
-    if (!same.includes(last)) return { ...known, action, reason: "changed" };
+    if (!same.includes(last)) {
+      const canKeep = last.end?.kind === "succeeded" && !rerun && !onlyFailed;
+      return { ...known, action, reason: "changed", ...(canKeep && { canKeep }) };
+    }
     if (last.end?.kind === "succeeded") return { ...known, action, reason: rerun ? "rerun" : "result-gone" };
     const canResume = action === "launch" && (await hasSavedWork(account, last.record));
     return { ...known, action, reason: "unfinished", ...(canResume && { canResume }) };
@@ -36,9 +39,8 @@ export async function planOfSweep(
   const before = changed?.match?.attempts.find(({ tasks }) => tasks.length > 0);
   return {
     trials,
-    // The first trial's inputs have been read already, and all trials share them.
-    changedInputs: before ? await changedFilesOf((entries[0] as LoadedSubmission).task, before) : [],
-    unseenInputs: kept === undefined ? [] : unseenInputsOf(kept.task),
+    changedInputs: changed && before ? await inputs.changedFilesOf(changed.task, before) : [],
+    unseenInputs: kept === undefined || onlyFailed ? [] : unseenInputsOf(kept.task),
     stillRunning: unlisted.flatMap(({ isActive, name }) => (isActive && ifRunning !== "replace" ? name : [])),
   };
 }

@@ -10,6 +10,8 @@ export interface PlannedTrial {
   readonly reason?: "unfinished" | "changed" | "result-gone" | "rerun" | undefined;
   /** True if it starts over, although `resume` would continue from its save. */
   readonly canResume?: boolean | undefined;
+  /** True if it has succeeded with other code, so that `onlyFailed` would keep it. */
+  readonly canKeep?: boolean | undefined;
 }
 
 /** What a submission does with each trial of a sweep. */
