@@ -5,7 +5,7 @@
  */
 
 import type { PickedFile } from "@dekuper/client";
-import { taskOfTrial, trialsOf } from "@dekuper/client/internal/tasks";
+import { splitSweeps, taskOfTrial, trialsOf } from "@dekuper/client/internal/tasks";
 import type { TaskWarning } from "@dekuper/protocol";
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -81,6 +81,8 @@ export interface Draft {
   readonly secrets: Readonly<Record<string, string>>;
   /** The hyperparameter sweep, such as `lr=1e-3,1e-4 batch=8,16`. */
   readonly sweep?: string | undefined;
+  /** For a sweep, keeps the trials that have succeeded, even if the code has changed since. */
+  readonly onlyFailed?: boolean | undefined;
   /** The time limit to apply when the task file is in another tool's format. */
   readonly duration?: string | undefined;
   /** Resource values that the app chose. They are adjusted when the GPUs change, unless the user has overridden them. */
@@ -123,12 +125,7 @@ export const newDraft = (parts: Partial<Draft> & Pick<Draft, "yaml">): Draft => 
   ...parts,
 });
 
-export const sweepsOf = ({ sweep = "" }: Draft): string[] =>
-  sweep
-    .trim()
-    .replace(/\s*([,=])\s*/g, "$1")
-    .split(/\s+/)
-    .filter(Boolean);
+export const sweepsOf = ({ sweep = "" }: Draft): string[] => splitSweeps(sweep);
 
 /** Parses a draft's task file in the same way as the CLI. `trial` selects one trial of the sweep, counting from 1. */
 export function taskFileOf(draft: Draft, trial?: number): TaskFile {

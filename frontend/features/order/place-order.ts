@@ -1,5 +1,5 @@
-import type { Dekuper, RunOptions } from "@dekuper/client";
-import type { IfRunningChoice, PlannedTrial } from "@dekuper/client/internal/runs";
+import type { Dekuper, Proposal, RunOptions } from "@dekuper/client";
+import type { IfRunningChoice } from "@dekuper/client/internal/runs";
 import { taskOfTrial, trialsOf } from "@dekuper/client/internal/tasks";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
@@ -20,7 +20,7 @@ export interface OrderPrompts
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
   /** Asks whether to pay again for trials that have succeeded with the same code and data. */
-  askToRerun(kept: readonly PlannedTrial[], unseenInputs: readonly string[]): Promise<boolean>;
+  askToRerun(proposal: Proposal): Promise<boolean>;
 }
 
 export const ORDER_ID_PREFIX = "order-";
@@ -32,8 +32,9 @@ export function submissionsOf(
 ): [Submission, ...Submission[]] {
   const file = taskFileOf(withSecretsExtracted(draft));
   const { name } = file;
-  return trialsOf(sweepsOf(draft)).map((values, at): Submission => {
-    const trial = sweepsOf(draft).length > 0 ? { sweep: name, number: at + 1, values } : undefined;
+  const sweeps = sweepsOf(draft);
+  return trialsOf(sweeps).map((values, at): Submission => {
+    const trial = sweeps.length > 0 ? { sweep: name, number: at + 1, values } : undefined;
     return {
       origin: { project: name, draft: sealed },
       trial,
@@ -44,14 +45,26 @@ export function submissionsOf(
 }
 
 /** Returns the SDK's options for the parts of a draft that are not in its task file. */
-export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
+export const runOptionsOf = ({ resume, managed, onlyFailed }: Draft): RunOptions => ({
   resume,
+  onlyFailed,
   // A managed run waits anyway. With this option, it would lock the price of a longer wait even if a provider is free.
   wait: managed === undefined,
   managed: managed !== undefined,
   controller: managed?.controller && [managed.controller],
   controllerDisk: managed?.disk?.trim() || undefined,
 });
+
+/** Matches a sweep's trials with the earlier ones. Returns undefined if there are none. */
+export async function proposeRepeat(
+  dekuper: Dekuper,
+  submissions: readonly Submission[],
+  options: Pick<RunOptions, "trust" | "signal" | "onlyFailed">,
+): Promise<Proposal | undefined> {
+  const name = submissions[0]?.trial?.sweep;
+  const hasHistory = name !== undefined && (await dekuper.account.list()).some(({ sweep }) => sweep === name);
+  return hasHistory ? dekuper.propose(submissions, options) : undefined;
+}
 
 /**
  * Records a draft's runs, which their controller or any open tab then orders. Returns the path of the page that shows them, or that
@@ -68,15 +81,11 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
     trust,
     signal,
   });
-  const hasHistory = async (sweep: string) =>
-    (await dekuper.account.list()).some((run) => run.sweep === sweep);
-  const { trial } = submissions[0];
-  const { sweep } =
-    trial && (await hasHistory(trial.sweep)) ? await dekuper.propose(submissions, { trust, signal }) : {};
-  const kept = sweep?.trials.filter(({ action }) => action === "keep") ?? [];
+  const repeat = draft.onlyFailed ? undefined : await proposeRepeat(dekuper, submissions, { trust, signal });
+  const keeps = repeat?.sweep?.trials.some(({ action }) => action === "keep") === true;
   const handles = await dekuper.submit(submissions, {
     ...runOptionsOf(draft),
-    rerun: kept.length > 0 && (await askToRerun(kept, sweep?.unseenInputs ?? [])),
+    rerun: keeps && (await askToRerun(repeat)),
     by: "app",
     ifRunning: async (namesakes, preset) =>
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
@@ -89,6 +98,6 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
   });
   await Promise.all(handles.map((handle) => handle.release()));
   const { sweepId } = (await handles[0]?.local())?.trial ?? {};
-  if (trial) return kept.length > 0 ? `/runs?sweep=${sweepId}` : "/runs";
+  if (submissions[0].trial) return keeps || draft.onlyFailed ? `/runs?sweep=${sweepId}` : "/runs";
   return `/runs/${ORDER_ID_PREFIX}${handles[0]?.id}`;
 }

@@ -19,7 +19,7 @@ import { wordForApp } from "../../ui/describe-error.ts";
 import { pause } from "../../ui/pause.ts";
 import { legacyEndReasonOf } from "../storage/older-formats/run-stores.ts";
 import { mayBeDeleted } from "./deletion.ts";
-import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
+import { entryOf, metricsEntryOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { collectMetrics, withMissingMetrics } from "./figures.ts";
 import { updateHistory } from "./history.ts";
 import { LogBuffer } from "./log-buffer.ts";
@@ -165,7 +165,7 @@ export class RunViewStore {
     if (status === undefined) return;
     const lastLine = log.newest(failedRank(status));
     await summaries.put(this.#id, { figures, lastLine });
-    await persistEntry(this.#id, { last: lastPointsOf(figures), lastLine });
+    await persistEntry(this.#id, { ...metricsEntryOf(figures), lastLine });
   }
 
   /** Follows the run again once a provider that was silent at its end has a result after all. */
@@ -223,7 +223,7 @@ export class RunViewStore {
   async #readFigures(): Promise<void> {
     const figures = await collectMetrics(this.#files, this.view.log);
     this.#update({ figures });
-    updateEntryInMemory(this.#id, { last: lastPointsOf(figures) });
+    updateEntryInMemory(this.#id, metricsEntryOf(figures));
   }
 
   async #take(event: SupervisorEvent): Promise<void> {

@@ -25,8 +25,16 @@ export {
 export { goalOf, readGoal } from "../task/metric-goal.ts";
 export { layOutPicked, pickedProject } from "../task/picked-inputs.ts";
 export { describeCommand, describeSetup, sanitizeForDisplay } from "../task/preview.ts";
-export { isJobList, outlinesOf, type RankedTrial, type Ranking, rankTrials } from "../task/ranking.ts";
+export {
+  isJobList,
+  outlinesOf,
+  type RankedTrial,
+  type Ranking,
+  rankTrials,
+  type TrialMean,
+} from "../task/ranking.ts";
 export { describeHubRefusal, type HubLogin } from "../task/sources/hub-files.ts";
+export { splitSweeps } from "../task/sweep-syntax.ts";
 export type { PreparedTask } from "../task/task.ts";
 export {
   describeResult,
@@ -46,6 +54,7 @@ export {
   describeTrial,
   formatCount,
   maskTrialValues,
+  parseTrialCode,
   type TrialValues,
   taskOfTrial,
   trialsOf,
