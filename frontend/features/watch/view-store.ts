@@ -205,12 +205,13 @@ export class RunViewStore {
     const { local } = this.run;
     copies.isWanted = this.#isLive() && local?.isOwn === true && local.control === "local";
     this.#files = copies.output.files;
-    let sampling: Promise<void> | undefined;
+    let isSampling = false;
     try {
       for await (const event of events) {
         await this.#take(event);
         // A run that only waits needs no timer. Sampling ends when the signal aborts.
-        if (event.kind === "status") sampling ??= this.#sample(signal).catch(() => undefined);
+        if (event.kind === "status" && !isSampling) this.#sample(signal).catch(() => undefined);
+        isSampling ||= event.kind === "status";
         this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
           this.#soon("figures", METRICS_INTERVAL_MS, () => signal.aborted || this.#readFigures());
