@@ -1,4 +1,8 @@
 import { createRoot } from "react-dom/client";
+import { GroupRecords } from "../../../packages/client/src/run/groups/group-records.ts";
+import { withUntouchedMembers } from "../../../packages/client/src/run/groups/member-store.ts";
+import { withNewMembers } from "../../../packages/client/src/run/groups/record.ts";
+import { memoryHost } from "../../../packages/client/src/run/memory/host.ts";
 import { newRecord } from "../../../packages/client/src/run/phase.ts";
 import { aNetwork, aRun } from "../../../packages/client/test/builders.ts";
 import "../../ui/globals.css";
@@ -7,6 +11,7 @@ import { browserRunRecordStore } from "../../features/storage/browser-records.ts
 import { browserStore } from "../../features/storage/browser-store.ts";
 import { openDatabase } from "../../features/storage/open-database.ts";
 import { StorageNotice } from "../../features/storage/storage-notice.tsx";
+import { readRunsOfAllMarkets } from "../../features/storage/stored-runs.ts";
 import { openBackups } from "../../features/supervisor/backups.ts";
 
 /** Returns the version of a database and the entries of its stores, without the app's code. */
@@ -24,10 +29,19 @@ async function dump(name = "dekuper") {
   return { version: database.version, stores };
 }
 
+/** Returns the records and groups as a tab's supervisor sees them. */
+function openGroups() {
+  const store = withUntouchedMembers(browserRunRecordStore(aNetwork().deployment.taskRegistry));
+  return { store, groups: new GroupRecords({ ...memoryHost(), store }) };
+}
+
 const run = aRun();
 /** What a test can call in the page. */
 const app = {
   browserStore,
+  openGroups,
+  withNewMembers,
+  readRunsOfAllMarkets,
   openBackups: () => openBackups(new AbortController().signal),
   openDatabase,
   keepKey: storeCurrentKey,

@@ -263,6 +263,34 @@ describe("the browser's database", () => {
     assert.equal(await refusal(page), "VERSION_UNSUPPORTED");
   });
 
+  it("adds trials to an earlier app's sweep with one write, and has them all after a reload", async (t) => {
+    const page = await (await profile(t))("/app");
+    await page.evaluate(async () => {
+      const { run, ...unordered } = app.record;
+      const trial = (number: number) => ({ sweepId: "fit", sweep: "fit", number, values: {} });
+      const task = run && { spec: run.spec, prepaid: 60 };
+      await app.records.save({ ...app.record, revision: 1, trial: trial(1) });
+      const added = [2, 3].map((number) => ({
+        ...unordered,
+        id: `0x0${number}` as const,
+        task,
+        trial: trial(number),
+      }));
+      await app.openGroups().groups.update("fit", (group) => group && app.withNewMembers(group, added));
+    });
+    await page.reload();
+    const found = await page.evaluate(async () => {
+      const { store } = app.openGroups();
+      const numbers = (await store.all(true)).map(({ trial }) => trial?.number);
+      return [
+        numbers,
+        (await store.groups.load("fit"))?.members.length,
+        (await app.readRunsOfAllMarkets())?.length,
+      ];
+    });
+    assert.deepEqual(found, [[1, 2, 3], 3, 3]);
+  });
+
   it("tells of a newer run record and of a damaged one, and overwrites neither", async (t) => {
     const page = await (await profile(t))("/app");
     await page.evaluate(async () => {

@@ -121,6 +121,28 @@ for (const release of releases)
       }
     });
 
+    since("0.4.0")("rebuilds each group from its members, and stores it with its next change", async () => {
+      const { groups, host } = fullAccountOf(dekuper);
+      const byName = Map.groupBy(records, ({ trial }) => trial?.sweep);
+      for (const name of isAtLeast(release, "0.6.0") ? ["grid", "duo"] : ["grid"]) {
+        const members = (byName.get(name) ?? []).toSorted(
+          (one, other) => (one.trial?.number ?? 0) - (other.trial?.number ?? 0),
+        );
+        const id = members[0]?.trial?.sweepId ?? assert.fail(name);
+        await groups.update(id, (group) => group && { ...group });
+        const kind = name === "duo" ? "roles" : "sweep";
+        assert.partialDeepStrictEqual(await host.store.groups.load(id), {
+          name,
+          kind,
+          members: members.map(({ id }) => ({ id })),
+        });
+      }
+      assert.deepEqual(
+        (await dekuper.findGroup("grid")).members.map(({ values }) => values),
+        [{ LR: "1" }, { LR: "2" }],
+      );
+    });
+
     since("0.3.0")("decrypts the secrets of an active run", async () => {
       assert.notEqual(active.run?.spec.env.TOKEN, TOKEN);
       assert.equal((await revealRecord(active, keyOf(fixture))).run?.spec.env.TOKEN, TOKEN);

@@ -38,7 +38,11 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
   const { allowances } = (await context.dekuper()).account.controllers;
-  const { session, runs, early } = await allowances
+  const {
+    session,
+    runs: found,
+    early,
+  } = await allowances
     .deferringRefunds(() => findRunsToStop(context, texts, flags))
     .catch(async (error: unknown) => {
       // If the chain is unreachable, still try to stop the runs that this machine knows.
@@ -50,13 +54,19 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     });
   const isOver = (run: RunOverview) =>
     run.id !== early && !mayCostMore(run) && run.state !== "stopped" && run.state !== "running";
-  const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
-  const [first] = runs;
-  const name = runs.length === 1 ? runNameOrId(first as RunOverview) : plural(stopping.length, "run");
+  const stopping = found.filter((run) => !isOver(run) && run.id !== early);
+  const [first] = found;
+  const name = found.length === 1 ? runNameOrId(first as RunOverview) : plural(stopping.length, "run");
   if (stopping.length > 0)
     context.progress.step(now ? `stopping the billing of ${name}` : `ending ${name} and saving the output`);
-  const handles = await Promise.all(stopping.map((run) => attachOrStopDirectly(context, session, run, now)));
-  await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
+  const stopEach = async (some: readonly RunOverview[]): Promise<void> => {
+    const handles = await Promise.all(some.map((run) => attachOrStopDirectly(context, session, run, now)));
+    await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
+  };
+  const cancelled = new Set(
+    await session.dekuper.stopMany(stopping, endedBecause("requested", "command"), stopEach),
+  );
+  const runs = found.filter((run) => !cancelled.has(run));
   const listed = await session.dekuper.account.listAll({
     texts: [...runs.map(({ local, taskId }) => local?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
   });
@@ -79,11 +89,18 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     };
   return {
     exitCode,
-    json: { stopped: after.map(stoppedRunJson) },
+    json: {
+      stopped: [
+        ...after,
+        ...[...cancelled].map((run) => ({ ...run, state: "left", phase: "ended" }) as const),
+      ].map(stoppedRunJson),
+    },
     print: (out) => {
       if (runs.length === 0) out.line(describeNothingToStop(listed));
       for (const [at, run] of runs.entries())
         out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
+      if (cancelled.size > 0)
+        out.line(`Cancelled ${plural(cancelled.size, "more run")}, which had cost nothing.`);
       const total = after.reduce((sum, { cost }) => sum + cost, 0n);
       if (after.length > 1 && total > 0n) out.line(`Total: ${formatMoney(total, session.token)}`);
       if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))

@@ -11,7 +11,7 @@
  * 6. the oldest run
  *
  * Nodes share no lock. A run for one node cannot deadlock, because it takes the first turn that it gets anywhere. Groups
- * need several turns at once, so they keep the same order among themselves at every node. The tickets of one group
+ * need several turns at once, so at every node a group stays behind those that were submitted before it. The tickets of one group
  * at one node are booked for the same time, like one large run.
  */
 
@@ -65,11 +65,15 @@ export interface Place {
 
 /** Returns the places of `contenders`, who are given oldest first, in the order of the queue. */
 export function planQueue(contenders: readonly Contender[], node: QueueNode, now: number): Place[] {
+  return bookInOrder(inOrder(contenders, node, now), node, now);
+}
+
+function bookInOrder(order: readonly Contender[], node: QueueNode, now: number): Place[] {
   const timeline = new Timeline(node, now);
   const places: Place[] = [];
   let reservations = 0;
   let isFrozen = false;
-  for (const gang of gangsOf(inOrder(contenders, node, now))) {
+  for (const gang of gangsOf(order)) {
     const [first] = gang;
     if (first.isSilent) {
       places.push({ contender: first, isTurn: false });
@@ -140,35 +144,51 @@ function inOrder(contenders: readonly Contender[], node: QueueNode, now: number)
   const lines = [
     ...Map.groupBy(waiting.toSorted(byPrecedence), ({ contender }) => contender.member).values(),
   ];
-  const sorted: Contender[] = [];
-  while (sorted.length < waiting.length) {
-    const heads = lines.flatMap((line) => (line[0] ? { line, head: line[0] } : []));
+  const groups = groupsByAge(waiting.map(({ contender }) => contender));
+  const isNext = ({ contender }: Entry): boolean => !isWaitingGroup(contender) || contender === groups[0];
+  const order: Contender[] = [];
+  while (order.length < waiting.length) {
+    const heads = lines.flatMap((line) => {
+      const head = line.find(isNext);
+      return head ? { line, head } : [];
+    });
     const { line, head } = heads.reduce((best, next) =>
       (byPrecedence(next.head, best.head) || compare(share(next.head), share(best.head))) < 0 ? next : best,
     );
-    line.shift();
-    sorted.push(head.contender);
+    line.splice(line.indexOf(head), 1);
+    if (head.contender === groups[0]) groups.shift();
+    order.push(head.contender);
     count(head.contender);
   }
-  const order = withGroupsInOrder(sorted);
   for (const contender of claims.toReversed()) {
-    const passed = order.findLastIndex(({ key }) => contender.claim?.behind.includes(key));
-    order.splice(passed + 1, 0, contender, ...followers.filter((other) => leaderOf(other) === contender));
+    const own = [contender, ...followers.filter((other) => leaderOf(other) === contender)];
+    const passed = order.filter(({ key }) => contender.claim?.behind.includes(key));
+    const others = claims.filter((other) => other !== contender && !passed.includes(other));
+    // It keeps its turn while it delays none of them, even if other runs have since got ahead of those.
+    const endsInTime = (): boolean =>
+      bookInOrder([...others, ...passed, ...own], node, now)
+        .slice(-own.length)
+        .every(({ isTurn }) => isTurn);
+    const last = passed.at(-1);
+    order.splice(last === undefined || endsInTime() ? 0 : order.indexOf(last) + 1, 0, ...own);
   }
   return order;
 }
 
-/** Lets groups exchange their places, so that the oldest has the first of them. */
-function withGroupsInOrder(order: readonly Contender[]): Contender[] {
-  const groupOf = ({ group, isSilent }: Contender): TicketGroup | undefined => (isSilent ? undefined : group);
-  const grouped = order
-    .flatMap((contender) => {
-      const group = groupOf(contender);
-      return group ? { contender, ...group } : [];
-    })
-    .sort((one, other) => one.since - other.since || Number(one.id > other.id) - Number(one.id < other.id));
-  return order.map((contender) => (groupOf(contender) && grouped.shift()?.contender) || contender);
-}
+const isWaitingGroup = (contender: Contender): contender is Contender & { readonly group: TicketGroup } =>
+  contender.group !== undefined && !contender.isSilent;
+
+/**
+ * Returns the tickets of groups, the oldest first. A group waits for those before it, but takes nobody's place, so it gains
+ * nothing over a single run by its age or by a wrong clock.
+ */
+const groupsByAge = (contenders: readonly Contender[]): Contender[] =>
+  contenders
+    .filter(isWaitingGroup)
+    .sort(
+      ({ group: one }, { group: other }) =>
+        one.since - other.since || Number(one.id > other.id) - Number(one.id < other.id),
+    );
 
 const compare = (one: readonly number[], other: readonly number[]): number =>
   one.map((value, index) => value - (other[index] ?? 0)).find((difference) => difference !== 0) ?? 0;

@@ -18,7 +18,10 @@ export interface History {
   readonly endedAt: ReadonlyMap<Address, number>;
 }
 
-/** No run is ahead of another except by a reservation, a long wait, a smaller share or its age. */
+/**
+ * No run is ahead of another except by a reservation, a long wait, a smaller share or its age, or because that one
+ * is a group behind an older group.
+ */
 export function checkOrder(node: Workstation, places: readonly TicketPlace[], history: History): void {
   const waiting = places.filter(isWaiting);
   const groups = waiting.flatMap(({ ticket }) => ticket.group?.since ?? []);
@@ -27,7 +30,6 @@ export function checkOrder(node: Workstation, places: readonly TicketPlace[], hi
     groups.toSorted((one, other) => one - other),
     "groups are in one order everywhere",
   );
-  if (groups.length > 1) return;
   const use = new Map(node.elsewhere());
   const count = (member: Address, gpus: number) => use.set(member, (use.get(member) ?? 0) + gpus);
   for (const { job } of node.leases.values()) count(job.member, job.gpus);
@@ -37,9 +39,13 @@ export function checkOrder(node: Workstation, places: readonly TicketPlace[], hi
   };
   const classOf = (place: TicketPlace) => (place.ticket.holdsSince !== undefined ? 0 : isAged(place) ? 1 : 2);
   const ageOf = ({ ticket }: TicketPlace) => history.arrivals.indexOf(ticket.id);
+  const waitsForOlderGroup = (other: TicketPlace, from: number): boolean =>
+    other.ticket.group !== undefined &&
+    waiting.slice(from, waiting.indexOf(other)).some(({ ticket }) => ticket.group);
   for (const [at, place] of waiting.entries()) {
     const { member, id } = place.ticket;
     for (const other of waiting.slice(at + 1)) {
+      if (waitsForOlderGroup(other, at)) continue;
       const what = `${id} is ahead of ${other.ticket.id}`;
       assert.ok(classOf(place) <= classOf(other), what);
       if (classOf(place) < 2) continue;

@@ -34,7 +34,7 @@ import {
   type RunOverview,
 } from "./overview.ts";
 import { foreignRecord, withPhase } from "./phase.ts";
-import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
+import { isUntouched, ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import {
   lastRunPerMachine,
   loadSelectedRecords,
@@ -188,6 +188,12 @@ export class Account {
       const record = await this.load(id);
       return [record, change(record)];
     });
+  }
+
+  /** Applies to all runs of one submission a change that is the same for each, and that may be repeated. */
+  async updateAll(records: readonly RunRecord[], change: (record: RunRecord) => RunRecord): Promise<void> {
+    await this.groups.updateUntouched(records.filter(isUntouched), change);
+    for (const { id } of records) if (!isUntouched(await this.load(id))) await this.update(id, change);
   }
 
   /** Stores and returns a new record. If the id is taken, returns the existing record, unless that run ended without an order. */

@@ -6,6 +6,7 @@ import type { Account } from "./account.ts";
 import type { AdmissionDecision } from "./decision.ts";
 import { reopenLostRun } from "./earlier-run.ts";
 import type { LoadedSubmission } from "./groups/match-trials.ts";
+import { MIN_BULK_STOP, stopMany } from "./groups/stop-many.ts";
 import type { SweepPlan } from "./groups/sweep-plan.ts";
 import type { InternalOverview } from "./overview.ts";
 import { otherProjectOf } from "./projects.ts";
@@ -29,12 +30,18 @@ export async function stopReplaced(
   options: RunOptions,
 ): Promise<void> {
   if (runs.length === 0) return;
-  await reportActivity(options, `ending ${runs.map(shortIdOf).join(", ")} and saving the output`);
+  const named = runs.length < MIN_BULK_STOP ? runs.map(shortIdOf).join(", ") : `${runs.length} runs`;
+  await reportActivity(options, `ending ${named} and saving the output`);
   const { by, signal } = options;
-  await Promise.all(
-    runs.map(async (run) => (await RunHandle.of(account, run, { by, signal })).stop({ reason: "replaced" })),
+  const stop = async (run: InternalOverview): Promise<void> =>
+    (await RunHandle.of(account, run, { by, signal })).stop({ reason: "replaced" });
+  const cancelled = new Set(
+    await stopMany(account, runs, { reason: "replaced", by: by ?? "program" }, async (some) => {
+      await Promise.all(some.map(stop));
+    }),
   );
-  for (const run of runs) {
+  if (cancelled.size > 0) await reportMessage(options, `Cancelled ${cancelled.size} waiting runs.`, true);
+  for (const run of runs.filter((one) => !cancelled.has(one))) {
     const id = shortIdOf(run);
     const fetching = run.tasks.length > 0 ? ` \`dekuper fetch ${id}\` brings its output.` : "";
     await reportMessage(

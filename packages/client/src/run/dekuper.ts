@@ -1,4 +1,4 @@
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, type EndReason, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
 import type { Signer } from "../transport/signer.ts";
@@ -7,6 +7,7 @@ import type { AccountView } from "./account-view.ts";
 import { admit, propose } from "./admission.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, pickRunOrGroup, type RunGroup, singleRunNeededError } from "./groups/group.ts";
+import { stopMany } from "./groups/stop-many.ts";
 import type { GroupSummary } from "./groups/summary.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
 import type { Host } from "./host.ts";
@@ -165,6 +166,15 @@ export class Dekuper {
     if (!isGroup(found)) return this.#own(await RunHandle.of(account, found, options));
     if (found.lead === undefined) throw singleRunNeededError(found);
     return this.attachRoles(found, options);
+  }
+
+  /** @internal Stops `runs` through `stopEach`, but cancels the waiting trials of a large sweep itself, and returns those. */
+  stopMany(
+    runs: readonly RunOverview[],
+    why: EndReason,
+    stopEach: (runs: readonly RunOverview[]) => Promise<void>,
+  ): Promise<RunOverview[]> {
+    return stopMany(this.fullAccount, runs, why, stopEach);
   }
 
   /** @internal Returns the handle of a task with roles. */

@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import { kindOf } from "./groups/record.ts";
 import type { RecordStore } from "./host.ts";
 import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
-import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
+import { isUntouched, ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 
 /** Picks the records to read, given their summaries sorted newest first. */
 export type RecordSelector = (heads: readonly RecordHead[]) => readonly RecordHead[];
@@ -22,6 +22,7 @@ export function headOf(record: RunRecord): RecordHead {
       trial: { sweepId: trial.sweepId, sweep: trial.sweep, number: trial.number, kind: kindOf(trial) },
     }),
     ...(controller?.lease && { controllerOrder: controller.lease.taskId }),
+    ...(isUntouched(record) && { untouched: record }),
     ...(end && { endKind: end.kind }),
   };
 }
@@ -42,7 +43,9 @@ export async function loadSelectedRecords(
   const heads = all?.map(headOf) ?? (await store.heads?.(isStrict)) ?? [];
   const chosen = choose(heads.sort(newestFirst));
   const byId = all && new Map(all.map((record) => [record.id, record]));
-  const records = await Promise.all(chosen.map(({ id }) => byId?.get(id) ?? store.load(id)));
+  const records = await Promise.all(
+    chosen.map(({ id, untouched }) => untouched ?? byId?.get(id) ?? store.load(id)),
+  );
   return records.filter((record) => record !== undefined);
 }
 

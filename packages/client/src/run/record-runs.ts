@@ -76,11 +76,20 @@ export async function recordRuns(
 const isTrial = ({ entry: { submission } }: ProposedRun): boolean =>
   submission.trial !== undefined && submission.replica === undefined;
 
-/** A trial has no order of its own until its launch. */
-const idOf = (run: ProposedRun): Hex =>
-  isTrial(run)
-    ? bytesToHex(crypto.getRandomValues(new Uint8Array(32)))
-    : taskIdOf(run.access.market.network.deployment, addressOf(run.access), run.task.order);
+const orderIdOf = ({ access, task }: ProposedRun): Hex =>
+  taskIdOf(access.market.network.deployment, addressOf(access), task.order);
+
+/** A trial has no order until its launch. Users and buckets know it by eight digits, which must differ within its submission. */
+function idsOf(runs: readonly ProposedRun[]): Hex[] {
+  const taken = new Set<string>();
+  return runs.map((run) => {
+    if (!isTrial(run)) return orderIdOf(run);
+    for (;;) {
+      const id = bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
+      if (taken.size < taken.add(id.slice(0, 10)).size) return id;
+    }
+  });
+}
 
 function recordOf(account: Account, run: ConfirmedRun, id: Hex, inputs: Hex, options: RunOptions): RunRecord {
   const { access, task, resumes, managed, isAdded, entry } = run;
@@ -120,7 +129,7 @@ function copierOf({ host: { files } }: Account, { task }: ProposedRun, id: Hex) 
 
 async function recordSingleRun(account: Account, run: ConfirmedRun, options: RunOptions): Promise<RunHandle> {
   const { task, proposal, managed } = run;
-  const id = idOf(run);
+  const id = orderIdOf(run);
   const fresh = recordOf(account, run, id, id, options);
   const waits = fresh.terms?.waits;
   const copy = copierOf(account, run, id);
@@ -148,7 +157,7 @@ async function recordMembers(
   options: RunOptions,
 ): Promise<RunHandle[]> {
   const { matched, sweep } = known;
-  const ids = runs.map(idOf);
+  const ids = idsOf(runs);
   const groupId = matched?.sweepId ?? ids[0];
   if (groupId === undefined) return [];
   const copies = new Map<unknown, Hex>();

@@ -396,6 +396,8 @@ export interface RecordHead
     | (Pick<Trial, "sweepId" | "sweep" | "number"> & { readonly kind: "sweep" | "list" | "roles" })
     | undefined;
   readonly controllerOrder?: Hex | undefined;
+  /** The whole record, if the run is an untouched member. */
+  readonly untouched?: RunRecord | undefined;
   readonly endKind?: EndKind | undefined;
   /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;

@@ -8,7 +8,10 @@ import { replaceFile } from "../record-file.ts";
 type Entry = readonly [version: string, head: RecordHead];
 type Entries = Map<Hex, Entry>;
 
-/** The index is saved once it has this many unsaved entries. */
+/**
+ * The index is saved once a call has added this many entries. A supervisor adds them one by one, and waits until they make up
+ * an eighth, so that it does not rewrite thousands for every few runs.
+ */
 const MAX_UNSAVED_ENTRIES = 16;
 
 /**
@@ -38,6 +41,7 @@ export class RecordIndex {
     this.#entries ??= load(this.#path);
     const [entries, mark] = [this.#entries, fileVersionOf(this.#mark)];
     const isCompared = mark === this.#comparedAt;
+    const before = this.#unsaved;
     const heads = ids.flatMap((id) => {
       const known = entries.get(id);
       if (known !== undefined && isCompared) return known[1];
@@ -53,7 +57,8 @@ export class RecordIndex {
       return head ?? [];
     });
     this.#comparedAt = mark;
-    if (this.#unsaved >= MAX_UNSAVED_ENTRIES) this.#save(entries);
+    const limit = Math.max(MAX_UNSAVED_ENTRIES, entries.size / 8);
+    if (this.#unsaved - before >= MAX_UNSAVED_ENTRIES || this.#unsaved >= limit) this.#save(entries);
     return heads;
   }
 

@@ -1,6 +1,7 @@
 import type { Hex } from "viem";
 import type { Host } from "../host.ts";
 import { groupsOfLooseMembers } from "../older-formats/loose-members.ts";
+import { withPhase } from "../phase.ts";
 import type { RunRecord } from "../record.ts";
 import { loadSelectedRecords } from "../record-heads.ts";
 import { entryOf, type GroupRecord, isOpenGroup, withoutTemplates } from "./record.ts";
@@ -43,6 +44,20 @@ export class GroupRecords {
     } finally {
       release();
     }
+  }
+
+  /** Changes what these untouched members share, with one write per group. It reaches all members that were admitted with them. */
+  async updateUntouched(
+    records: readonly RunRecord[],
+    change: (record: RunRecord) => RunRecord,
+  ): Promise<void> {
+    for (const [id = "", own] of Map.groupBy(records, ({ trial }) => trial?.sweepId))
+      await this.update(id, (group) => {
+        if (group === undefined) return group;
+        const used = new Set(own.map((record) => entryOf(group, record.id)?.template));
+        const templates = group.templates.map((one, at) => (used.has(at) ? withPhase(change(one)) : one));
+        return { ...group, templates };
+      });
   }
 
   /** Returns the records for a listing, with what only their groups know of them. */

@@ -28,8 +28,10 @@ export interface ControllerBrief {
   readonly key: Hex;
   /** The address that receives any unspent money. */
   readonly parent: Address;
-  /** The run records, encoded with `recordText`. */
+  /** The record of a single run, encoded with `recordText`. */
   readonly records: readonly string[];
+  /** Instead, the record of a group with only the controller's members, encoded with `groupText`. */
+  readonly group?: string | undefined;
   /** The record of the run to resume from, if any. */
   readonly earlier?: string | undefined;
   /** For a task with roles, the records that its other members resume from. */
@@ -48,7 +50,7 @@ export interface ControllerBrief {
   readonly roomBytes: number;
   /** The number of pages in the list of input files. Missing if the runs have no inputs. */
   readonly pages?: number | undefined;
-  /** For a task with roles, each role's pages, by the `inputs` of its records. */
+  /** If the runs have different inputs, as roles do, the pages of each, by the `inputs` of its records. */
   readonly pagesOfRoles?: Readonly<Record<Hex, PageRange>> | undefined;
   /** Access to the checkpoint bucket: the Unix time at which the presigned URLs expire, or the user's `AWS_*` variables. */
   readonly bucket?:
@@ -71,6 +73,7 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     key: "string",
     parent: "string",
     records: "array",
+    group: "string?",
     earlier: "string?",
     moreEarlier: "array?",
     earlierKeys: "object?",

@@ -16,7 +16,15 @@ import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.
 import { withWorkerLayout } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
-import { labelOf, ordersIn, type RunRecord, runOf, stopRequestOf, type UnassignedSite } from "../record.ts";
+import {
+  isUntouched,
+  labelOf,
+  ordersIn,
+  type RunRecord,
+  runOf,
+  stopRequestOf,
+  type UnassignedSite,
+} from "../record.ts";
 import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { isStopFlagSet, stopFlagOf } from "./stop-flag.ts";
 
@@ -76,6 +84,18 @@ function withoutUnminedOrder(record: RunRecord, mined: readonly RunSummary[]): R
 function ordersMissingFrom(record: RunRecord, mined: readonly RunSummary[]): RunSummary[] {
   const known = ordersIn(withoutUnminedOrder(record, mined));
   return mined.filter(({ taskId }) => !known.includes(taskId));
+}
+
+/** Of the runs of one controller, leaves out the untouched members that have no order on the chain. */
+export async function withPossibleOrders(
+  access: Pick<RecordAccess, "access">,
+  records: readonly RunRecord[],
+): Promise<readonly RunRecord[]> {
+  const waiting = records.find(isUntouched);
+  if (waiting === undefined) return records;
+  const { market, key } = access.access(waiting.consumer);
+  const names = new Set((await market.runs(addressOf({ key }))).map(({ order }) => runName(key, order)));
+  return records.filter((record) => !isUntouched(record) || names.has(labelOf(record.name)));
 }
 
 /** Adds the orders that are missing from a record. Only a machine that has the task can then order more for the run. */

@@ -7,22 +7,25 @@ import { decodeUserTrust, type UserTrust } from "../../model/user-trust.ts";
 import type { Signer } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
+import { untouchedMembers } from "../groups/member-store.ts";
+import { groupText, withNewMembers } from "../groups/record.ts";
+import { cancelledIfStopped } from "../groups/stop-many.ts";
 import { logChangedOutcomes, logOutcomes } from "../outcome-log.ts";
-import type { RunRecord } from "../record.ts";
+import { isUntouched, type RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
 import { Supervisor } from "../supervisor.ts";
 import type { ControllerBrief } from "./brief.ts";
-import { adoptOrders, requireControllerLease } from "./catch-up.ts";
-import { handOverReasonOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
+import { adoptOrders, requireControllerLease, withPossibleOrders } from "./catch-up.ts";
+import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
 import {
   decodeReport,
-  encodeReport,
   type ForwardedRequests,
   refundAddressAfter,
   withReport,
   withRequests,
 } from "./report.ts";
+import { ReportedRuns } from "./reported-runs.ts";
 
 const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
@@ -72,19 +75,18 @@ export async function superviseManagedRuns(
   };
   applyTrust(last?.trust ?? brief.trust?.user);
   const ids = await patiently(() => restoreRecords(account, brief, pod));
-  const load = () => Promise.all(ids.map((id) => account.load(id)));
+  const runs = new ReportedRuns(account, ids);
   let refundTo = last?.refundTo ?? brief.parent;
-  let saved = { revisions: "", text: "" };
+  let saved = { state: "", at: 0 };
   let saving: Promise<unknown> = Promise.resolve();
-  const report = (): Promise<string> => {
+  const report = (): Promise<void> => {
     const next = saving.then(async () => {
-      const records = await load();
-      const revisions = [refundTo, trust, ...records.map(({ revision }) => revision)].join();
-      if (revisions === saved.revisions) return saved.text;
-      const text = encodeReport({ at: clock.now(), records, refundTo, trust });
-      await pod.save(text);
-      saved = { revisions, text };
-      return text;
+      await runs.refresh();
+      const state = [refundTo, trust, runs.revision].join();
+      if (state === saved.state) return;
+      const at = clock.now();
+      await pod.save(runs.encode({ at, refundTo, trust }));
+      saved = { state, at };
     });
     saving = next.catch(() => undefined); // the caller gets the error
     return next;
@@ -99,10 +101,16 @@ export async function superviseManagedRuns(
     } catch {
       // A stop must get through even on a full disk. The report shows that the earlier settings still apply.
     }
-    for (const id of ids) await account.update(id, (record) => withRequests(record, wishes[id]));
-    return report();
+    for (const id of ids) {
+      const apply = (record: RunRecord) =>
+        cancelledIfStopped(withRequests(record, wishes[id]), account.now());
+      if (wishes[id]?.length) runs.note(await account.update(id, apply));
+    }
+    await report();
+    return runs.encode({ at: saved.at, refundTo, trust }, wishes);
   };
-  const follow = async ({ id, name }: RunRecord): Promise<void> => {
+  const follow = async (id: Hex): Promise<void> => {
+    const { name } = await account.load(id);
     const onEvent = async (event: SupervisorEvent) => pod.onEvent(name, event);
     await new Supervisor(account, id, { onEvent }).follow(until);
   };
@@ -112,10 +120,10 @@ export async function superviseManagedRuns(
     await pod.serve(answer, until);
     const findHandOverReason = async (): Promise<string | undefined> => {
       await report();
-      return (await load()).map(handOverReasonOf).find(Boolean);
+      return runs.handOverReason;
     };
     const keeping = poll(findHandOverReason, { everyMs: SAVE_INTERVAL_MS, signal: until, clock });
-    following = (await load()).map(follow);
+    following = ids.map(follow);
     const reason = await Promise.race([keeping, Promise.all(following)]);
     if (typeof reason === "string") {
       const words = `The controller exits, so that your machine takes over with its next command. ${reason}`;
@@ -134,7 +142,9 @@ export async function superviseManagedRuns(
     await poll(isSettled, { everyMs: SAVE_INTERVAL_MS, forMs: REFUND_TIMEOUT_MS, signal, clock });
     const giveBack = async (): Promise<void> => {
       await requireControllerLease(holder, pod.taskId, account.now());
-      await pod.giveBack(holder, refundTo, areFinished(await load()));
+      let isFinal = true;
+      for (const id of ids) isFinal &&= areFinished([await account.load(id)]);
+      await pod.giveBack(holder, refundTo, isFinal);
     };
     await patiently(giveBack, REFUND_TIMEOUT_MS).catch((error: Error) => {
       signal.throwIfAborted();
@@ -157,7 +167,9 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
   await account.check();
   const { orderedAt, leases } = await account.access().market.run(taskId);
   const lease = { taskId, index: 0, node: leases[0]?.node as Address };
-  const { allowance, waitSeconds, overtimeSeconds, records, earlier = [], moreEarlier = [] } = brief;
+  const { allowance, waitSeconds, overtimeSeconds, earlier = [], moreEarlier = [] } = brief;
+  const group = brief.group === undefined ? undefined : groupText.decode(brief.group);
+  const records = group ? untouchedMembers([group], []) : brief.records.map(recordText.decode);
   const controller = {
     allowance,
     runs: records.length,
@@ -166,22 +178,33 @@ async function restoreRecords(account: Account, brief: ControllerBrief, pod: Con
     overtimeSeconds,
     isHere: true,
   };
-  const reported = pod.report === undefined ? [] : decodeReport(pod.report).records;
+  const reported = new Map(
+    (pod.report === undefined ? [] : decodeReport(pod.report).records).map((record) => [record.id, record]),
+  );
   for (const text of [earlier, moreEarlier].flat()) await store.save(recordText.decode(text));
   await logOutcomes(account.host, account.access().key.account.address, brief.outcomes ?? []);
-  const ids: Hex[] = [];
-  for (const text of records) {
-    const given = { ...recordText.decode(text), controller };
-    const { id } = given;
-    const last = reported.find((record) => record.id === id);
-    // After a restart within the same pod, the records are still on disk.
-    if ((await store.load(id)) === undefined)
-      await store.save({ ...(last ? withReport(given, last) : given), folder: pod.folderOf(id) });
-    const unsureUntil = isRestart ? account.now() + ORDER_IN_FLIGHT_SECONDS : undefined;
-    const record = await account.update(id, (now) => (now.isClosed ? now : { ...now, unsureUntil }));
-    await logChangedOutcomes(account.host, undefined, record);
-    if (isRestart && !record.isClosed) await adoptOrders(account, record);
-    ids.push(id);
+  const given = records.map((record) => ({ ...record, controller, folder: pod.folderOf(record.id) }));
+  // After a restart within the same pod, the records are still on disk.
+  if (group !== undefined && (await store.groups.load(group.id)) === undefined)
+    await store.groups.save(withNewMembers({ ...group, members: [], templates: [] }, given));
+  for (const own of given) {
+    const [stored, last] = [await store.load(own.id), reported.get(own.id)];
+    if (stored === undefined || (isUntouched(stored) && last?.revision))
+      await store.save({ ...(last ? withReport(own, last) : own), revision: own.revision || 1 });
   }
-  return ids;
+  if (isRestart) await prepareRestart(account, given);
+  return given.map(({ id }) => id);
+}
+
+/** The last pod may have sent orders that its report lacks. */
+async function prepareRestart(account: Account, given: readonly RunRecord[]): Promise<void> {
+  const unsureUntil = account.now() + ORDER_IN_FLIGHT_SECONDS;
+  await account.updateAll(given, (now) => (now.isClosed ? now : { ...now, unsureUntil }));
+  const open: RunRecord[] = [];
+  for (const { id } of given) {
+    const record = await account.load(id);
+    await logChangedOutcomes(account.host, undefined, record);
+    if (!record.isClosed) open.push(record);
+  }
+  for (const record of await withPossibleOrders(account, open)) await adoptOrders(account, record);
 }

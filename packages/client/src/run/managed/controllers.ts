@@ -25,13 +25,16 @@ import { type InternalOverview, type RunOverview, sanitizeName } from "../overvi
 import { newRecord } from "../phase.ts";
 import {
   isOpenRequest,
+  isUntouched,
   labelOf,
+  type RecordHead,
   type RunRecord,
   stopRequestOf,
   type Trial,
   unassignedSitesOf,
 } from "../record.ts";
-import { adoptOrders, ordersBetween } from "./catch-up.ts";
+import { loadSelectedRecords } from "../record-heads.ts";
+import { adoptOrders, ordersBetween, withPossibleOrders } from "./catch-up.ts";
 import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { withSponsoredStops } from "./gas.ts";
 import { hasOutlivedRuns, isControllerLost } from "./lost.ts";
@@ -42,6 +45,7 @@ import {
   type ControllerReport,
   fetchSavedReport,
   type KeyRotation,
+  shortId,
   withControllerReport,
 } from "./report.ts";
 
@@ -51,6 +55,8 @@ const POLL_INTERVAL_MS = 1_000;
 const UNRESPONSIVE_TIMEOUT_MS = 20_000;
 /** A node copies a report every 20 to 30 seconds. */
 const REPORT_COPY_TIMEOUT_MS = 75_000;
+/** A poll reads at most about this many closed runs, whose requests a restarted controller may have forgotten. */
+const MAX_REREAD_RUNS = 64;
 
 /** Identifies a controller, which may only be planned so far: `lease` is missing until its order is signed. */
 interface ControllerAddress {
@@ -261,11 +267,19 @@ export class Controllers {
     const { market, links } = parent;
     if (await owner.host.locks.holderOf(launchLockOf(post.allowance))) return;
     if (lease === undefined) return this.#abandon(post);
-    const records = await this.#recordsOf(post);
-    const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
+    const { records, closed } = await this.#unfinishedRecordsOf(post);
+    const wishes = Object.fromEntries(
+      records.flatMap(({ id, wishes }) => (wishes.length > 0 ? [[id, wishes]] : [])),
+    );
     // Another machine's settings, which may be empty, would lift the blocks of the one that launched the runs.
     const trust = records.some(({ task }) => task) ? this.#encodedTrust() : undefined;
-    const requests = { ...wishes, rotation: this.#rotation(), trust };
+    const requests = {
+      ...wishes,
+      rotation: this.#rotation(),
+      trust,
+      closed,
+      hasGroup: records.some(isUntouched),
+    };
     // A controller that gives no report is judged below, by its lease and by peer probes.
     const copied = () =>
       fetchSavedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(ignoreRequestFailure);
@@ -281,12 +295,9 @@ export class Controllers {
       const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
       // This only names the peers to probe, and the next report asks again.
       const status = isNew ? await askStatus(links, lease).catch(ignoreRequestFailure) : undefined;
-      return this.#take(
-        post,
-        told,
-        isStopping ? await copied() : undefined,
-        status && (status.witnesses ?? []),
-      );
+      const witnesses = status && (status.witnesses ?? []);
+      await this.#noteFirstReport(records, told.at, witnesses);
+      return this.#take(post, told, isStopping ? await copied() : undefined, witnesses);
     }
     const { clock } = owner.host;
     const since = this.#deafSince.get(lease.taskId) ?? clock.now();
@@ -304,7 +315,8 @@ export class Controllers {
       const { witnesses } = open[0]?.controller ?? {};
       const isLost = await isControllerLost({ ...parent, clock }, order, witnesses, open[0]?.task?.choice);
       // Until the controller answers again, track its runs through their orders on the chain.
-      for (const record of isLost ? [] : open) await adoptOrders(owner, record);
+      for (const record of isLost ? [] : await withPossibleOrders(owner, open))
+        await adoptOrders(owner, record);
       if (!isLost) return;
     }
     await this.#inherit(post, order);
@@ -312,6 +324,37 @@ export class Controllers {
 
   #recordsOf({ consumer, lease }: ControllerAddress): Promise<RunRecord[]> {
     return this.runsOf(consumer, lease?.taskId);
+  }
+
+  /** Reads the records of a controller's runs, except those of a sweep's closed trials, of which there may be thousands. */
+  async #unfinishedRecordsOf({ consumer, lease }: ControllerAddress) {
+    const closed: string[] = [];
+    const read = await loadSelectedRecords(this.#owner.host.store, false, (heads) => {
+      const own = heads.filter(
+        (head) => head.consumer === consumer && head.controllerOrder === lease?.taskId,
+      );
+      const isDone = (head: RecordHead, at: number): boolean => at >= MAX_REREAD_RUNS && head.isAtRest;
+      for (const head of own.filter(isDone)) closed.push(shortId(head.id));
+      return own.filter((head, at) => !isDone(head, at));
+    });
+    return { records: read, closed };
+  }
+
+  /** A report has nothing to add to untouched members, except that their controller runs. */
+  async #noteFirstReport(
+    records: readonly RunRecord[],
+    toldAt: number,
+    witnesses?: readonly Address[],
+  ): Promise<void> {
+    const isNews = ({ controller }: RunRecord): boolean =>
+      controller?.toldAt === undefined || witnesses !== undefined;
+    await this.#owner.groups.updateUntouched(
+      records.filter((record) => isUntouched(record) && isNews(record)),
+      (record) => ({
+        ...record,
+        controller: record.controller && { ...record.controller, toldAt, ...(witnesses && { witnesses }) },
+      }),
+    );
   }
 
   /** Every poll repeats the rotation, because a restarted controller may have forgotten it. */
@@ -336,7 +379,9 @@ export class Controllers {
     for (const saved of copied?.records ?? [])
       if (acknowledgesStop(saved)) this.#acknowledged.add(acknowledgementKey(post, saved));
     for (const reported of told.records) {
-      const stored = await this.#recordFor(post, reported, told.records.length);
+      const stored = await this.#recordFor(post, reported, told.runs ?? told.records.length);
+      const isOld = stored.isClosed || (isUntouched(stored) && reported.revision === 0);
+      if (isOld) continue;
       if (stored.consumer !== post.consumer || stored.controller?.lease?.taskId !== post.lease?.taskId)
         continue;
       const next = await owner.update(stored.id, (record) => {
@@ -392,17 +437,21 @@ export class Controllers {
       (await parent.market.lease(controller.taskId))?.endsAt ?? controller.endedAt ?? owner.now();
     const { key, market } = owner.access(post.consumer);
     const orders = ordersBetween(await market.runs(addressOf({ key })), controller.orderedAt, goneAt);
-    const known = (await this.#recordsOf(post)).map(({ name }) => labelOf(name));
+    const known = new Set((await this.#recordsOf(post)).map(({ name }) => labelOf(name)));
     const byName = Map.groupBy(orders, ({ order }) => runName(key, order));
     for (const [name, [first]] of byName)
-      if (first !== undefined && !known.includes(name))
+      if (first !== undefined && !known.has(name))
         await this.#recordFor(
           post,
           { id: first.taskId, name, createdAt: first.orderedAt * 1000 },
           byName.size,
         );
+    const open = (await this.#recordsOf(post)).filter(hasRemoteController);
+    const unordered = new Set(
+      open.filter((record) => isUntouched(record) && !byName.has(labelOf(record.name))),
+    );
     const taken: RunRecord[] = [];
-    for (const { id } of (await this.#recordsOf(post)).filter(hasRemoteController)) {
+    for (const { id } of open.filter((record) => !unordered.has(record))) {
       let isNews = false;
       const inherited = await owner.update(id, (record) => {
         isNews = hasRemoteController(record);
@@ -412,6 +461,10 @@ export class Controllers {
       const isActive = controller.state === "running" || orders.some(({ state }) => state === "running");
       if (isNews && record.end === undefined && (isActive || record.task)) taken.push(record);
     }
+    const take = (record: RunRecord) =>
+      hasRemoteController(record) ? withoutController(record, goneAt) : record;
+    await owner.updateAll([...unordered], take);
+    for (const record of unordered) taken.push(take(record));
     if (taken.length > 0) owner.host.onTakeover?.(taken);
   }
 

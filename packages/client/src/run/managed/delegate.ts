@@ -16,6 +16,7 @@ import { encryptSpecForOrder, type PreparedTask, prepareTask } from "../../task/
 import { addressOf } from "../../transport/signer.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
 import type { Account } from "../account.ts";
+import { groupText, withNewMembers } from "../groups/record.ts";
 import type { ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
@@ -107,7 +108,7 @@ export async function beginDelegation(
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
         for (const id of ids) await account.update(id, (record) => ({ ...record, end, isClosed: true }));
-        for (const id of ids) await host.files.dropInputs(id);
+        for (const id of ids.slice(0, 1)) await host.files.dropInputs(id);
         await account.groups.releaseFinished();
         release();
         await controllers.allowances.collect(addressOf(access));
@@ -176,7 +177,12 @@ async function launchController(
   const { key, market } = access;
   const { network } = market;
   const records = await Promise.all(ids.map((id) => account.load(id)));
-  const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
+  const withoutPaths = (record: RunRecord): RunRecord => ({ ...record, origin: {}, folder: undefined });
+  const textOf = (record: RunRecord) => recordText.encode(withoutPaths(record));
+  const stored = records[0]?.trial && (await account.groups.load(records[0].trial.sweepId));
+  const group =
+    stored &&
+    withNewMembers({ ...stored, origin: {}, members: [], templates: [] }, records.map(withoutPaths));
   const { bucket, files } = await prepareBucketAccess(account, hiring, records);
   const [orders, seen = []] = await Promise.all([market.runs(addressOf(access)), access.outcomes?.()]);
   const [earlier, ...moreEarlier] = resumes.map((record) => textOf(asEarlierRun(record)));
@@ -189,7 +195,8 @@ async function launchController(
     overtimeSeconds,
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
-    records: records.map(textOf),
+    records: group ? [] : records.map(textOf),
+    group: group && groupText.encode(group),
     outcomes: retainedOutcomes(mergeOutcomes(orders, account.now(), seen), account.now()),
     earlier,
     moreEarlier: moreEarlier.length > 0 ? moreEarlier : undefined,
@@ -213,11 +220,10 @@ async function launchController(
     signal?.removeEventListener("abort", interrupt);
     const { taskId, index, orderBefore } = leaseAt({ leases }, 0);
     const ordered = { lease: { taskId, index, node, orderBefore }, waitsUntil: account.now() + waitSeconds };
-    for (const id of ids)
-      await account.update(id, (now) => ({
-        ...now,
-        controller: now.controller && { ...now.controller, ...ordered, maxOutputBytes: spec.output.maxBytes },
-      }));
+    await account.updateAll(records, (now) => ({
+      ...now,
+      controller: now.controller && { ...now.controller, ...ordered, maxOutputBytes: spec.output.maxBytes },
+    }));
   };
   signal?.throwIfAborted();
   signal?.addEventListener("abort", interrupt);

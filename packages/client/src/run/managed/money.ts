@@ -25,6 +25,7 @@ export interface ParentAccount extends RecordAccess {
   readonly signers: readonly [Signer, ...Signer[]];
   readonly allowances: Allowances | undefined;
   load(id: Hex): Promise<RunRecord>;
+  updateAll(records: readonly RunRecord[], change: (record: RunRecord) => RunRecord): Promise<void>;
   create(record: RunRecord): Promise<RunRecord>;
   recent(choose?: RecordSelector): Promise<RunRecord[]>;
 }

@@ -1,6 +1,7 @@
 /** The protocol between a controller and its user: the user sends requests, and gets back a report with the run records. */
-import { DekuperError, tryParseJson } from "@dekuper/protocol";
+import { DekuperError, type TaskSpec, tryParseJson } from "@dekuper/protocol";
 import { type Address, bytesToString, concatBytes, type Hex, isAddress, isHash, stringToBytes } from "viem";
+import { type MergePatch, patchBetween, withPatch } from "../../base/merge-patch.ts";
 import { memorySink } from "../../data/sink.ts";
 import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecordError } from "../../model/record-format.ts";
@@ -15,12 +16,16 @@ import { withOwnChoice } from "./trust.ts";
 export const CONTROL_PORT = 7420;
 /** The file in `CHECKPOINT_DIR` that holds the last report. The node snapshots it and restores it into the next pod. */
 export const REPORT_FILE = "report.json";
+/** Version 2 stores once what the specs of a sweep share. */
+const REPORT_VERSION = 2;
 export const MAX_REPORT_BYTES = 64 * 2 ** 20;
 
 export interface ControllerReport {
   /** Unix time in milliseconds, by the controller's clock. */
   readonly at: number;
   readonly records: readonly RunRecord[];
+  /** How many runs the controller has, of which an answer may leave some out. Default: the number of `records`. */
+  readonly runs?: number | undefined;
   /** The address that gets the unspent money. Reports of release 0.3.0 lack it. */
   readonly refundTo?: Address | undefined;
   /** The encoded trust settings that the controller applies. Reports of releases up to 0.4.0 lack them. */
@@ -38,29 +43,63 @@ export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>> & {
   readonly rotation?: KeyRotation | undefined;
   /** The user's current trust settings, encoded. */
   readonly trust?: string | undefined;
+  /** The `shortId` of each run that is closed on the user's machine, and needs no more news. */
+  readonly closed?: readonly string[] | undefined;
+  /** True if the user's machine has the group's record, and so knows its untouched members. */
+  readonly hasGroup?: boolean | undefined;
 };
+
+export const shortId = (id: Hex): string => id.slice(2, 18);
 
 /** Returns a controller's refund address after a rotation. A machine that has only older keys cannot change it back. */
 export const refundAddressAfter = (current: Address, rotation: KeyRotation | undefined): Address =>
   rotation?.from.includes(current) && isAddress(rotation.to) ? rotation.to : current;
 
-/** Serializes a report, leaving out the tasks and their secrets. */
-export function encodeReport({ at, records, refundTo, trust }: ControllerReport): string {
-  const texts = records.map(({ task: _, secrets: __, run, ...record }) =>
-    recordText.encode({ ...record, run: run?.inputs ? { ...run, inputs: withoutFiles(run.inputs) } : run }),
-  );
-  return JSON.stringify({ version: 1, at, records: texts, refundTo, trust });
+/** Serializes a record for a report, without its task and its secrets. Its spec is stored as its difference from `shared`. */
+export function encodeReportedRecord(
+  { task: _, secrets: __, run, ...record }: RunRecord,
+  shared?: TaskSpec,
+): string {
+  const own = run && {
+    ...run,
+    ...(run.inputs && { inputs: withoutFiles(run.inputs) }),
+    ...(shared && { spec: patchBetween(shared, run.spec) as unknown as TaskSpec }),
+  };
+  return recordText.encode({ ...record, run: own });
+}
+
+/** `records` come from `encodeReportedRecord`, with `spec` as what they share. */
+export const encodeReport = (
+  report: Omit<ControllerReport, "records"> & {
+    readonly records: readonly string[];
+    readonly spec?: TaskSpec | undefined;
+  },
+): string => JSON.stringify({ version: REPORT_VERSION, ...report });
+
+function withSharedSpec(text: string, spec: unknown): string {
+  if (typeof spec !== "object" || spec === null) return text;
+  const record = tryParseJson<{ run?: { spec?: MergePatch } }>(text);
+  if (!record?.run) return text;
+  return JSON.stringify({ ...record, run: { ...record.run, spec: withPatch(spec, record.run.spec ?? {}) } });
 }
 
 const withoutFiles = <Inputs extends { readonly files?: unknown }>({ files: _, ...inputs }: Inputs) => inputs;
 
 /** Throws `MESSAGE_INVALID`, `STATE_DAMAGED` or `VERSION_UNSUPPORTED`. */
 export function decodeReport(text: string): ControllerReport {
-  const { version, at, records: texts, refundTo, trust } = tryParseJson<Record<string, unknown>>(text) ?? {};
-  if (typeof version === "number" && version > 1)
+  const {
+    version,
+    at,
+    records: texts,
+    runs,
+    spec,
+    refundTo,
+    trust,
+  } = tryParseJson<Record<string, unknown>>(text) ?? {};
+  if (typeof version === "number" && version > REPORT_VERSION)
     throw newerRecordError(RUN_RECORD_FORMAT, undefined, "it is a controller's");
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadableReportError();
-  const records = texts.map((one) => recordText.decode(`${one}`));
+  const records = texts.map((one) => recordText.decode(withSharedSpec(`${one}`, spec)));
   // Validate the ids, because they are used as file names.
   for (const { id, run, trial } of records) {
     const former = (run?.former ?? []).map(({ taskId, index }) => (Number.isInteger(index) ? taskId : ""));
@@ -71,6 +110,7 @@ export function decodeReport(text: string): ControllerReport {
   return {
     at,
     records,
+    ...(Number.isSafeInteger(runs) && { runs: runs as number }),
     ...(typeof refundTo === "string" && isAddress(refundTo) && { refundTo }),
     ...(typeof trust === "string" && { trust }),
   };

@@ -3,8 +3,10 @@
 import {
   DekuperError,
   endedBecause,
+  HAND_OVER_SECONDS,
   type KnownEndReason,
   LEAD_SEAT,
+  LEAD_TIMEOUT_SECONDS,
   type RunStatus,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -42,27 +44,54 @@ export interface LeadFacts {
   readonly lead?: LeadState | undefined;
   /** True if the lead has ever given up a lease. That lease's node may tell the others that the lead has ended for good. */
   readonly hasLeadLostLease?: boolean | undefined;
+  /** A replica cannot order without its lead, so its search for a provider lasts at least until this Unix time. */
+  readonly searchUntil?: number | undefined;
+  /** Whether the lead has time left, or is `ending` at its own limit. Missing if the replica's time limit is final. */
+  readonly leadTime?: "left" | "ending" | undefined;
 }
 
-export async function leadFactsOf({ host }: Account, record: RunRecord): Promise<LeadFacts> {
+/** A replica keeps its own time limit if the task file gives it a shorter one than the lead's. */
+export const sharesDeadline = ({ task }: RunRecord, lead: RunRecord): boolean =>
+  task !== undefined && task.spec.duration >= (lead.task?.spec.duration ?? Number.POSITIVE_INFINITY);
+
+/** A replica that has reached its time limit is not started again for less. */
+const MIN_TIME_LEFT_SECONDS = 60;
+
+export async function leadFactsOf(account: Account, record: RunRecord): Promise<LeadFacts> {
+  const { host, groups } = account;
   const id = record.end === undefined ? leadIdOf(record) : undefined;
   if (id === undefined) return {};
   const lead = await host.store.load(id);
   if (lead === undefined || lead.end !== undefined) return { lead: "ended" };
-  const isAway = lead.run === undefined || lead.pending || unassignedSitesOf(lead).some(Boolean);
+  const isReplacing = unassignedSitesOf(lead).some(Boolean);
   // Only the lead's supervisor would notice its loss.
-  const isAbsent = isAway || stopRequestOf(lead) || !(await host.locks.supervisorOf(lead));
+  const isSupervised = (await host.locks.supervisorOf(lead)) !== undefined;
+  const isAbsent =
+    lead.run === undefined || lead.pending || isReplacing || stopRequestOf(lead) || !isSupervised;
   const hasLeadLostLease = Object.values(lead.vacancies).some(({ kind }) => !isTakenBack(kind));
-  return { lead: isAbsent ? "absent" : "running", hasLeadLostLease };
+  const since = (!isAbsent && lead.run?.leases[0]?.orderBefore) || account.now();
+  const searchUntil = since + LEAD_TIMEOUT_SECONDS;
+  const known = { lead: isAbsent ? "absent" : "running", hasLeadLostLease, searchUntil } as const;
+  if (!sharesDeadline(record, lead) || stopRequestOf(lead) || stopRequestOf(record)) return known;
+  const left = ((await groups.load(id))?.deadline ?? 0) - account.now();
+  if (isReplacing || left > MIN_TIME_LEFT_SECONDS) return { ...known, leadTime: "left" };
+  return isSupervised || left > -HAND_OVER_SECONDS ? { ...known, leadTime: "ending" } : known;
 }
 
 /**
  * Marks a replica's lease as lost if it has ended through no fault of the task. A plain run would end there, and leave the
  * decision to its user, but a replica's end may stop the whole group.
+ *
+ * A time limit is final only once the lead has ended. Until then, the lead may turn out to be lost, and get time back.
  */
-export function asReplicaSite(site: ObservedSite, { lead, hasLeadLostLease }: LeadFacts): ObservedSite {
+export function asReplicaSite(
+  site: ObservedSite,
+  { lead, hasLeadLostLease, leadTime }: LeadFacts,
+): ObservedSite {
   const { end } = site;
-  const isLost = end?.kind === "silent" || (end?.kind === "lead-ended" && hasLeadLostLease);
+  const isAtLimit = end?.kind === "time-limit" && leadTime !== undefined;
+  if (isAtLimit && leadTime === "ending") return { ...site, end: undefined };
+  const isLost = isAtLimit || end?.kind === "silent" || (end?.kind === "lead-ended" && hasLeadLostLease);
   return lead !== undefined && isLost ? { ...site, end: { kind: "lost", needsProvider: true } } : site;
 }
 

@@ -1,4 +1,4 @@
-/** The duties of a group's lead: it tells each node where the other members are, and ends a group that has too few left. */
+/** The duties of a group's lead: it tells each node where the other members are, shares its deadline, and ends a group that has too few left. */
 
 import type { Member } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
@@ -9,12 +9,13 @@ import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { connectionsFor } from "../../transport/trust-gate.ts";
 import type { Account } from "../account.ts";
 import { type RunRecord, stopRequestOf, unassignedSitesOf } from "../record.ts";
+import { shareDeadline, timeLimitsKeyOf } from "./deadline.ts";
 import { isLead, isReplica, loadMembers, type ReplicaRecord, withStopRequest } from "./members.ts";
 
 const POLL_INTERVAL_MS = 2_000;
 const ANNOUNCE_TIMEOUT_MS = 5_000;
-/** Members start moments apart, so a replica may reach its time limit just before the lead does. */
-const TIME_LIMIT_SLACK_SECONDS = 120;
+/** How often the time limits are read, in case another machine has extended the lead. */
+const DEADLINE_INTERVAL_SECONDS = 300;
 
 /** A list of members that one lease's node should have. */
 interface Announcement {
@@ -60,13 +61,10 @@ export async function announceMembers(
 
 /**
  * Tells whether failures have left a role below its minimum. A replica that has succeeded still counts, and one that the
- * user has stopped lowers the minimum. `now` is Unix time.
+ * user has stopped lowers the minimum.
  */
-function hasShortRole(records: readonly ReplicaRecord[], now: number): boolean {
-  const hasFailed = ({ end }: RunRecord): boolean =>
-    end !== undefined &&
-    endRuleOf(end.kind).isFailure &&
-    (end.kind !== "time-limit" || now > end.at + TIME_LIMIT_SLACK_SECONDS);
+function hasShortRole(records: readonly ReplicaRecord[]): boolean {
+  const hasFailed = ({ end }: RunRecord): boolean => end !== undefined && endRuleOf(end.kind).isFailure;
   return [...Map.groupBy(records, ({ trial }) => trial.replica.role).values()].some((replicas) => {
     const wanted = replicas.filter(({ end }) => end?.kind !== "stopped" && end?.kind !== "cancelled");
     const minimum = Math.min(wanted.length, replicas.filter(({ trial }) => trial.replica.isRequired).length);
@@ -84,6 +82,7 @@ export async function tendGroup(
   const confirmed = new Map<string, string>();
   const sending = new Map<string, Promise<unknown>>();
   let current: readonly Announcement[] = [];
+  let sharedAt: string | undefined;
   const tend = async (): Promise<void> => {
     const records = await loadMembers(account, lead);
     const before = current;
@@ -105,8 +104,11 @@ export async function tendGroup(
       );
     }
     const [own = lead] = records;
-    if (own.end === undefined && !stopRequestOf(own) && hasShortRole(records, account.now()))
+    if (own.end === undefined && !stopRequestOf(own) && hasShortRole(records))
       await account.update(lead.id, (now) => withStopRequest(now, "member-ended"));
+    const key = `${timeLimitsKeyOf(records)} ${Math.floor(account.now() / DEADLINE_INTERVAL_SECONDS)}`;
+    if (key !== sharedAt) await shareDeadline(account, records);
+    sharedAt = key;
   };
   while (!signal.aborted) {
     await duties.attempt({ type: "bookkeeping" }, tend, signal);

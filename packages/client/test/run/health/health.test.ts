@@ -11,7 +11,12 @@ import { describeWorkAtRisk } from "../../../src/run/health/outside-copy.ts";
 import { conditionsOf, withStepCondition } from "../../../src/run/health/run-conditions.ts";
 import { MAX_LOG_ENTRIES } from "../../../src/run/health/run-log.ts";
 import { copyInputsOrReport } from "../../../src/run/input-copy.ts";
-import { decodeReport, encodeReport, withControllerReport } from "../../../src/run/managed/report.ts";
+import {
+  decodeReport,
+  encodeReport,
+  encodeReportedRecord,
+  withControllerReport,
+} from "../../../src/run/managed/report.ts";
 import { memoryHost } from "../../../src/run/memory/host.ts";
 import { newRecord } from "../../../src/run/phase.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
@@ -138,7 +143,8 @@ describe("a controller's report", () => {
   const received = (record: RunRecord, local = aRecord()): RunRecord =>
     withControllerReport(
       local,
-      decodeReport(encodeReport({ at: 1, records: [record] })).records[0] ?? assert.fail(),
+      decodeReport(encodeReport({ at: 1, records: [encodeReportedRecord(record)] })).records[0] ??
+        assert.fail(),
       false,
     );
 

@@ -39,6 +39,7 @@ import {
 import {
   decodeReport,
   encodeReport,
+  encodeReportedRecord,
   refundAddressAfter,
   withControllerReport,
   withReport,
@@ -298,7 +299,7 @@ describe("a controller's report", () => {
 
   it("has no task and no secrets, and changes no path or task of the machine that reads it", () => {
     const theirs = aRecord({ run, task, secrets: "0x5ec2e7", folder: "/etc", isDelivered: true });
-    const text = encodeReport({ at: 1, records: [theirs] });
+    const text = encodeReport({ at: 1, records: [encodeReportedRecord(theirs)] });
     doesNotMatch(text, /example\.org|5ec2e7/);
     const { folder, isDelivered, task: own, run: told } = withReport(aRecord({ folder: "/got" }), theirs);
     deepEqual([folder, isDelivered, own, told], ["/got", undefined, undefined, run]);
@@ -306,7 +307,8 @@ describe("a controller's report", () => {
   });
 
   it("is refused if it is damaged, newer, or has an id that could name another file", () => {
-    const sly = (change: Partial<RunRecord>) => encodeReport({ at: 1, records: [aRecord(change)] });
+    const sly = (change: Partial<RunRecord>) =>
+      encodeReport({ at: 1, records: [encodeReportedRecord(aRecord(change))] });
     for (const text of [
       "",
       "{}",
@@ -314,7 +316,7 @@ describe("a controller's report", () => {
       sly({ run: { ...run, taskId: "../x" as Hex } }),
     ])
       throws(() => decodeReport(text), { code: "MESSAGE_INVALID" });
-    throws(() => decodeReport('{"version":2}'), { code: "VERSION_UNSUPPORTED" });
+    throws(() => decodeReport('{"version":3}'), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("neither settles nor postpones a stop that this machine has recorded", () => {

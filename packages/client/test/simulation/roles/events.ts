@@ -3,6 +3,7 @@ export const ROLE_EVENTS = {
   "lost lead": 3,
   "lost lead without a supervisor": 2,
   "lost lead in a full market": 2,
+  "lost lead just before its time limit": 2,
   "lost replica": 3,
   "silent lead": 2,
   "silent replica": 1,
@@ -24,5 +25,5 @@ export const ROLE_GOALS: readonly string[] = [
   ...["crash before", "crash after"].map((when) => `${when} sending the order`),
   ...["lead-ended", "lead-lost"].map((reason) => `node stops for ${reason}`),
   ...["failed launch", "further replica", "replaced lead", "replaced replica", "replica returns"],
-  ...["extended group", "resumed replica"],
+  ...["extended group", "resumed replica", "replica gets the lead's time"],
 ];

@@ -14,6 +14,8 @@ import { type GroupProvider, hasEndedForGood } from "./group-provider.ts";
 /** How long billing may outlast the lead, and how long a supervisor has to fill a seat or announce it. In seconds. */
 const FOLLOW_SECONDS = 120;
 const RECOVERY_SECONDS = 240;
+/** How much earlier than its lead a replica may reach their deadline. */
+const START_SPREAD_SECONDS = 90;
 
 export interface Book {
   readonly id: Hex;
@@ -28,7 +30,7 @@ export interface Book {
   isResumed?: boolean;
   leadId?: Hex;
   /** Unix time. */
-  leadEndedAt?: number;
+  leadEndedAt?: number | undefined;
 }
 
 export class GroupBooks implements PodObserver, ChainObserver {
@@ -72,7 +74,13 @@ export class GroupBooks implements PodObserver, ChainObserver {
     }, 0n);
   }
 
-  onRecord(program: Program, { id, name, trial, end }: RunRecord, before: RunRecord | undefined): void {
+  onRecord(
+    program: Program,
+    { id, name, trial, end, wishes }: RunRecord,
+    before: RunRecord | undefined,
+  ): void {
+    if (wishes.some((request) => request.id.startsWith("deadline") && request.settledAt && !request.refusal))
+      this.#world.reached.add("replica gets the lead's time");
     const book = this.#confirmed.get(program);
     if (before === undefined && trial?.replica?.seat === LEAD_SEAT && book !== undefined) book.leadId = id;
     if (end !== undefined && before?.end === undefined)
@@ -112,7 +120,12 @@ export class GroupBooks implements PodObserver, ChainObserver {
     if (twin) world.fail("nothing is paid twice", `${name} is still paid as ${short(twin.taskId)}.`);
     if (!book.required.includes(seat)) world.reached.add("further replica");
     if (before.length > 0) world.reached.add(seat === LEAD_SEAT ? "replaced lead" : "replaced replica");
+    if (before.at(-1)?.round?.result?.statement.outcome === "TimeLimit")
+      world.reached.add("replica returns from its time limit");
     if (before.at(-1)?.stopped?.why?.reason === "lead-lost") world.reached.add("replica returns");
+    // The client cannot know that a lead has ended at a provider which it cannot reach.
+    const wasUnheard = (before.at(-1)?.site.silentAt ?? 0) >= (book.leadEndedAt ?? Number.POSITIVE_INFINITY);
+    if (seat === LEAD_SEAT && wasUnheard) book.leadEndedAt = undefined;
     before.push(pod);
     this.disturb();
   }
@@ -185,10 +198,8 @@ export class GroupBooks implements PodObserver, ChainObserver {
     for (const book of this.books.values()) {
       const members = this.#membersOf(book);
       const isLaunched = book.pods[LEAD_SEAT]?.some(({ round }) => round?.startedAt !== undefined);
-      // Replicas use up their time while the lead has no provider, and a failed launch stops them itself.
-      const hasCause = members
-        .slice(1)
-        .some(({ end }) => /^(time-limit|member-ended)$/.test(end?.kind ?? ""));
+      // A failed launch stops the replicas itself.
+      const hasCause = members.slice(1).some(({ end }) => end?.kind === "member-ended");
       if (members[LEAD_SEAT]?.end?.kind === "member-ended" && isLaunched && !hasCause && !book.mayFallShort)
         this.#world.fail("a group stays whole", `Its members are ${members.map(({ end }) => end?.kind)}.`);
       const paid = book.pods.flat().find((pod) => this.#isPaid(pod));
@@ -216,8 +227,10 @@ export class GroupBooks implements PodObserver, ChainObserver {
     );
     const lead = seated.find(({ seat }) => seat === LEAD_SEAT)?.pod;
     if (lead === undefined || lead.stopped !== undefined) return;
-    const isAtLimit = book.pods.flat().some(({ round }) => round?.result?.statement.outcome === "TimeLimit");
-    if (seated.length < book.required.length && !isAtLimit && !book.mayFallShort)
+    const { startedAt = 0, spec } = lead.round ?? {};
+    const limit = startedAt + (spec?.duration ?? 0) + (lead.lease?.extendedSeconds ?? 0);
+    const isEnding = this.#world.now > limit - START_SPREAD_SECONDS;
+    if (seated.length < book.required.length && !isEnding && !book.mayFallShort)
       this.#world.fail("a group stays whole", `Only ${seated.map(({ seat }) => book.names[seat])} works.`);
     for (const { pod, seat } of seated) {
       const unknown = seated.find(

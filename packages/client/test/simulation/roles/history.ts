@@ -79,7 +79,7 @@ class RolesHistory {
         await clock.delay(random.between(0, random.pick([5_000, 60_000, 200_000])));
         const event = random.weighted(ROLE_EVENTS);
         const happening = this.#happen(event);
-        if (event === "lost lead without a supervisor") await happening;
+        if (/without a supervisor|time limit/.test(event)) await happening;
       }
       await clock.delay(random.pick([30_000, 30_000, 700_000]));
       await this.#finish();
@@ -113,6 +113,13 @@ class RolesHistory {
       "lost lead in a full market": () => {
         cutOff(hosting(true), random.pick(["lost", "away"] as const));
         events["full market"]();
+      },
+      "lost lead just before its time limit": async () => {
+        const { round, lease } = this.#books.working(true)[0] ?? {};
+        if (round?.startedAt === undefined || Number(round.spec.env.STEPS) < round.spec.duration) return;
+        const limit = round.startedAt + round.spec.duration + (lease?.extendedSeconds ?? 0);
+        await world.clock.delay(Math.max(0, Math.floor(limit - world.now) - random.between(10, 60)) * 1_000);
+        events["lost lead in a full market"]();
       },
       "lost replica": () => cutOff(hosting(false), "lost"),
       "silent lead": () => cutOff(hosting(true), "away"),
