@@ -22,6 +22,7 @@ import { pinDownloadsForLease } from "../storage/downloads/keep-fetched.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../storage/journal/leases.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { podRanksOf } from "./places.ts";
+import { secondsLeftInGroup } from "./plan/group-deadline.ts";
 import { type PodsWait, planPodsWait } from "./plan/keep.ts";
 import { isEvictionNear } from "./plan/last-copy.ts";
 import { isRestart, POD_REFUSAL_TIMEOUT_SECONDS } from "./plan/lease.ts";
@@ -241,8 +242,9 @@ export class LeaseActions {
   }
 
   /** Returns how much longer the commands can run while leaving time to deliver the result before the lease ends. */
-  private secondsLeft(record: LeaseRecord, { endsAt }: ActiveLease): number {
-    return Math.max(1, endsAt - this.now() - leaseEndMarginSeconds(record));
+  private secondsLeft(record: LeaseRecord, terms: ActiveLease): number {
+    const inLease = terms.endsAt - this.now() - leaseEndMarginSeconds(record);
+    return Math.max(1, Math.min(inLease, secondsLeftInGroup(record, terms, this.deps.clock.now() / 1000)));
   }
 
   /** Returns the output tree to restore for each rank: that of an earlier attempt, or else the one that the consumer sent. */

@@ -103,6 +103,19 @@ describe("a node's queue", () => {
     assert.deepEqual([startOf("a1"), startOf("b1")], [lab.node.now + HOUR, lab.node.now + 2 * HOUR]);
   });
 
+  it("lets no group ahead of a member with fewer GPUs, however old it is", () => {
+    const lab = aLab(10, [job("a0", 8), job("c0")], []);
+    lab.node.wait(job("a1"), { id: "0xa1", since: 1 });
+    lab.wait(job("c1"));
+    lab.node.wait(job("b1"), { id: "0xb1", since: 2 });
+    const members = lab.places().map(({ ticket, isTurn }) => [ticket.member, isTurn]);
+    assert.deepEqual(members, [
+      ["0xc", true],
+      ["0xa", false],
+      ["0xb", false],
+    ]);
+  });
+
   it("keeps a reservation while pods are being deleted, but not against the owner's work", () => {
     const waiting = [job("a1", 2), job("b1", 1, 2 * HOUR)];
     const lab = aLab(2, [job("a0")], waiting);

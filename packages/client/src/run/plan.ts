@@ -107,7 +107,7 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
   // The run is not being watched, so its result stays at the provider.
   if (facts.sites === undefined) return stopRequestOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
   const sites = facts.sites.map((site) => asReplicaSite(site, facts));
-  return planWatchedRun(record, sites, mayOrder, now);
+  return planWatchedRun(record, sites, { ...facts, mayOrder }, now);
 }
 
 /**
@@ -159,7 +159,7 @@ function planUncertainOrders(record: RunRecord, now: number): Step | undefined {
 function planWatchedRun(
   record: RunRecord,
   seen: readonly ObservedSite[],
-  mayOrder: boolean,
+  { mayOrder, searchUntil = 0 }: LeadFacts & { readonly mayOrder: boolean },
   now: number,
 ): Step {
   const vacancies = unassignedSitesOf(record);
@@ -177,7 +177,7 @@ function planWatchedRun(
   );
   const may = (change: SiteChange) => {
     const retry = record.retries[retryKeyOf(record, change)];
-    const isLate = now > (vacancies[change.site]?.until ?? now) + extension;
+    const isLate = now > Math.max(vacancies[change.site]?.until ?? now, searchUntil) + extension;
     if (record.run === undefined || stopRequestOf(record) || isGivenUp(retry) || isLate) return "never";
     if (vacancies[change.site] === undefined && isDesertedLaunch(record, sites)) return "never";
     // A site is vacated at once, so that its phase shows that it waits.

@@ -28,6 +28,15 @@ describe("a supervisor's plan", () => {
     deepEqual(planRequest(settled, next, NOW), { kind: "extend", request: next });
   });
 
+  it("ends a replica at its time limit only if its lead has no time left", () => {
+    const end = { kind: "time-limit", needsProvider: false } as const;
+    const sites = [{ status: undefined, end, wasLive: true, wasAsked: true, isStopping: false }];
+    const stepWith = (leadTime: "left" | "ending" | undefined) =>
+      planRun(aRecord({}), { sites, taken: new Set(), canDeliver: true, lead: "running", leadTime }, NOW)
+        .kind;
+    deepEqual([stepWith("left"), stepWith("ending"), stepWith(undefined)], ["vacate", "wait", "conclude"]);
+  });
+
   it("lets a run be running again after a move that was interrupted", () => {
     const request: RunRequest = { id: "a", kind: "move", site: 0, from: "" };
     const record = aRecord({ wishes: [request], isPreparing: true });
