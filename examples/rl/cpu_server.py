@@ -99,8 +99,10 @@ def answer(route: str, request: dict[str, Any]) -> object:
     if route == "/v1/unload_lora_adapter":
         del adapters[request["lora_name"]]
         return {}
+    if route in ("/health", "/pause", "/resume"):
+        return {}
     models = [{"id": name, "max_model_len": MAX_TOKENS} for name in ["base", *adapters]]
-    return {"/health": {}, "/server_info": {"vllm_config": CONFIG}, "/v1/models": {"data": models}}[route]
+    return {"/server_info": {"vllm_config": CONFIG}, "/v1/models": {"data": models}}[route]
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -6,7 +6,6 @@ roles:
   trainer:
     template: pytorch
     setup: |
-      dekuper-apt gcc libc6-dev # Triton compiles its launcher
       dekuper-install -r requirements.txt
       . dekuper-activate
     command: python3 -m dekuper.pool connect rollout --share out -- torchrun train.py

@@ -3,31 +3,16 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { chooseBuild } from "../../packages/kubernetes/src/cuda-torch/builds.ts";
-import INSTALLER from "../../packages/kubernetes/src/cuda-torch/python.conda.json" with { type: "json" };
-import { ensureWheels } from "../../packages/kubernetes/src/cuda-torch/wheels.ts";
-import { ensureTool } from "../../packages/kubernetes/src/tools/install.ts";
-import { bundleCommand } from "../../packages/provision/src/checkout.ts";
-import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { GO, HOLD, smallTask } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { Lan } from "../lab/lan.ts";
+import { downloadForLab } from "./downloads.ts";
+import { RTX_4090 } from "./driver/cards.ts";
 import { useStandInDriver } from "./driver/stand-in.ts";
 
 await useStandInDriver();
-await enterNewNetwork(async () => {
-  const cache = { cacheDir: defaultCacheDir() };
-  await bundleCommand(undefined);
-  await prepareCluster({ ...cache, images: ["busybox", "torch", "dekuper"] });
-  await ensureGeth();
-  await ensureWheels(
-    chooseBuild({ cuda: "13.0", real: { capability: 8.9 } }),
-    await ensureTool(INSTALLER, cache),
-    cache,
-  );
-});
+await enterNewNetwork(() => downloadForLab(RTX_4090));
 
 it("a lab whose founder's machine is a workstation", { timeout: 3_600_000 }, async (t) => {
   await using lan = new Lan();

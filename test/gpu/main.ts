@@ -6,7 +6,7 @@ import { Command, Option } from "commander";
 import type { ModeFlags } from "../../devnet/market/src/mode.ts";
 
 const program = new Command("npm run test:gpu --")
-  .description("Runs the local market on this machine's GPUs, and writes a report to attach to a bug.")
+  .description("Runs the local market on this machine's GPUs, and writes a report to paste into a bug.")
   .option("--light", "use a light market, even where Kubernetes can run")
   .option("--kubernetes", "use the embedded Kubernetes, or fail")
   .addOption(

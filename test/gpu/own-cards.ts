@@ -26,10 +26,17 @@ export interface Up {
   readonly isRoot?: boolean;
   readonly env?: Env;
   readonly providers?: number;
+  /** Those that tasks may reach even at a private address, as behind a mirror. */
+  readonly hosts?: readonly string[];
 }
 
 /** Types `dekuper up`. Disposing the market types `dekuper down`. */
-export async function up({ isRoot, env, providers = 2 }: Up = {}): Promise<TestMarket & { said: string }> {
+export async function up({
+  isRoot,
+  env,
+  providers = 2,
+  hosts = [],
+}: Up = {}): Promise<TestMarket & { said: string }> {
   const user = new User({ env });
   const command = [
     ...(isRoot ? [] : WITHOUT_ROOT),
@@ -38,6 +45,7 @@ export async function up({ isRoot, env, providers = 2 }: Up = {}): Promise<TestM
     "up",
     "--providers",
     `${providers}`,
+    ...hosts.flatMap((host) => ["--private-host", host]),
   ];
   const said = await user.program("env", command).said();
   const market = await TestMarket.join(user.stateDir);

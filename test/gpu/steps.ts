@@ -16,6 +16,8 @@ import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { type ClusterSettings, readJson } from "../../packages/kubernetes/src/settings.ts";
 import { terminalProgress } from "../../packages/provision/src/progress.ts";
 import { root } from "../lib/run-suite.ts";
+import { resultsIn, writePrograms, writeShortTune } from "./programs/list.ts";
+import { reportOf, type Section } from "./report.ts";
 
 export interface GpuTest extends ModeFlags {
   readonly gpus: number;
@@ -29,7 +31,6 @@ export interface GpuTest extends ModeFlags {
 
 /** The checks of task/checks.py. */
 export const CHECKS = ["tools", "kernel", "compile", "extension", "nccl", "fsdp", "dekuper.torch"] as const;
-const LOG_LINES = 150;
 const TESTED_MS = 120_000;
 
 /** Returns whether all has passed. Whatever happens, it writes the report and removes the market. */
@@ -39,10 +40,17 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
   // /tmp may be in memory.
   const folder = mkdtempSync(join(process.env.TMPDIR ?? "/var/tmp", "dkp-gpu-"));
   const [state, progress] = [new NetworkState(join(folder, "market")), terminalProgress()];
+  const indexHosts = await indexHostsOf(process.env);
+  const project = join(folder, "programs");
+  const tasks = await writePrograms(project, { network: indexHosts ?? ["*"] });
+  const programs = tasks.flatMap((task) => task.programs);
   const results = new Map<string, string>(
-    ["market", "self-test", ...CHECKS, "run", "example", "as-user-1000"].map((name) => [name, "did not run"]),
+    ["market", "self-test", ...CHECKS, "run", ...programs, "tune", "example", "as-user-1000"].map((name) => [
+      name,
+      "did not run",
+    ]),
   );
-  const sections: string[] = [];
+  const sections: Section[] = [];
   const env = {
     ...process.env,
     DEKUPER_STATE: state.dir,
@@ -53,6 +61,7 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
   /** Shows a program's output, and adds it to the report. */
   const run = async (title: string, file: string, args: readonly string[], cwd = root) => {
     const child = spawn(file, args, { cwd, env, signal, stdio: ["ignore", "pipe", "pipe"] });
+    const start = Date.now();
     let text = "";
     for (const stream of [child.stdout, child.stderr])
       stream.setEncoding("utf8").on("data", (piece: string) => {
@@ -60,7 +69,9 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
         process.stderr.write(piece);
       });
     const [code] = await once(child, "close").catch((error: Error) => [error.message]);
-    sections.push(`== ${title}: ends with ${code}\n${text}`);
+    const seconds = Math.round((Date.now() - start) / 1000);
+    sections.push({ title: `${title}: ends with ${code} after ${seconds} s`, text, hasFailed: code !== 0 });
+    for (const [name, result] of resultsIn(text)) results.set(name, result);
     return { isOk: code === 0, text };
   };
   const dekuper = (args: readonly string[], cwd?: string) =>
@@ -82,7 +93,7 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
       await startNetwork({
         ...{ state, progress, signal, providers: 1, mode: modeOf(test) },
         allowsUnisolated: true, // the market runs only this checkout's tasks
-        hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
+        hosts: await privateHostsOf(["huggingface.co", ...(indexHosts ?? [])]),
         ...(image === undefined ? { images: ["busybox", "torch"] } : { imageNames: { torch: image } }),
         // The self-test comes later, because a market that fails to start deletes its logs.
         adaptCluster: async (cluster) => (cluster.light ? cluster : { ...cluster, isSimulated: true }),
@@ -100,10 +111,13 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
     );
     await step("run", async () => {
       const task = writeTask(join(folder, "task"), test);
-      const { isOk, text } = await dekuper(["run", "task.yaml", "--yes"], task);
-      for (const [, name = "", result = ""] of text.matchAll(/check (\S+): (passed|failed|skipped)/g))
-        results.set(name, result);
-      return isOk;
+      return (await dekuper(["run", "task.yaml", "--yes"], task)).isOk;
+    });
+    if (test.device === "cpu") for (const name of programs) results.set(name, "skipped");
+    else for (const { file } of tasks) await dekuper(["run", file, "--yes"], project);
+    await step("tune", async () => {
+      const { isOk, text } = await dekuper([...writeShortTune(project), "--yes"], project);
+      return isOk && (test.device === "cpu" || text.includes("on 1x GPU"));
     });
     const runExample = async (to: string): Promise<boolean> => {
       const flags = ["--gpu", "1", "--env", "STEPS=10", "--rebuild", "--to", to, "--yes"];
@@ -117,22 +131,19 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
     });
   } catch (error) {
     const { message, hint = "" } = error as Error & { hint?: string };
-    sections.unshift(`== error\n${message}\n${hint}`);
+    sections.unshift({ title: "error", text: `${message}\n${hint}`, hasFailed: true });
     console.error(`${message}\n${hint}`);
   }
 
-  const summary = [...results].map(([name, result]) => `${name.padEnd(15)}${result}`).join("\n");
+  const summary = [...results].map(([name, result]) => `${name.padEnd(22)}${result}`).join("\n");
   const logs = globSync(
     "providers/*/{node/daemon.log,cluster/cluster.log,cluster/log/{containerd,kubelet,supervisor}.log}",
     {
       cwd: state.dir,
     },
-  ).map((path) => {
-    const lines = readFileSync(join(state.dir, path), "utf8").split("\n");
-    return `== the end of ${path}\n${lines.slice(-LOG_LINES).join("\n")}`;
-  });
+  ).map((path) => ({ title: `the end of ${path}`, text: readFileSync(join(state.dir, path), "utf8") }));
   const title = `npm run test:gpu, with ${gpus} GPUs and ${image ?? "the market's own torch"}`;
-  writeFileSync(reportFile, `${[title, summary, ...sections, ...logs].join("\n\n")}\n`);
+  writeFileSync(reportFile, reportOf(`${title}\n\n${summary}`, [...sections, ...logs]));
   console.log(`\n${summary}`);
   await stopNetwork(state, progress);
   rmSync(folder, { recursive: true, force: true });

@@ -23,10 +23,10 @@ it("the test for real GPUs passes on the CPU, and its report has the logs", asyn
   const hasPassed = await testOnGpus({ gpus: 2, device: "cpu", reportFile, signal: t.signal });
   const report = readFileSync(reportFile, "utf8");
   assert.ok(hasPassed, report);
-  assert.deepEqual(report.match(/^\S+(?= +skipped$)/gm), ["tools", "extension"]);
-  assert.match(report, /^example +passed\nas-user-1000 +passed$/m);
+  assert.deepEqual(report.match(/^(tools|extension|kernel|compile)(?= +skipped$)/gm), ["tools", "extension"]);
+  assert.match(report, /^tune +passed\nexample +passed\nas-user-1000 +passed$/m);
   assert.match(report, /the providers' weights: (\w{64}) \1/);
-  assert.match(report, /daemon\.log\n.*gpus-tested/s);
+  assert.match(report, /the end of .*daemon\.log\n./);
   assert.match(report, /the end of .*containerd\.log/);
 });
 

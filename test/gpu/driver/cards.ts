@@ -16,6 +16,10 @@ export interface StandInCard {
 }
 
 export const RTX_4090: StandInCard = { name: "NVIDIA GeForce RTX 4090", memoryMiB: 24_564, capability: 8.9 };
+export const V100: StandInCard = { name: "Tesla V100-SXM2-32GB", memoryMiB: 32_768, capability: 7 };
+export const T4: StandInCard = { name: "Tesla T4", memoryMiB: 15_360, capability: 7.5 };
+export const H100: StandInCard = { name: "NVIDIA H100 80GB HBM3", memoryMiB: 81_559, capability: 9 };
+export const RTX_5090: StandInCard = { name: "NVIDIA GeForce RTX 5090", memoryMiB: 32_607, capability: 12 };
 export const T400: StandInCard = { name: "NVIDIA T400", memoryMiB: 2_048, capability: 7.5 };
 
 /** The UUID of the card at an index of the machine's list. */

@@ -70,6 +70,12 @@ export async function useStandInDriver(driver: StandInDriver = {}): Promise<void
 export const changeCards = (cards: readonly StandInCard[]): Promise<void> =>
   buildLibraries(LIBRARIES, cards, DEFAULT_CUDA);
 
+/** Takes the C and C++ compilers from this test's machine. The driver cannot be changed afterwards. */
+export function removeCompilers(): void {
+  enterPrivateSystem();
+  for (const path of globSync("/usr/{,local/}bin/{cc,c++,gcc,g++,clang,clang++}")) rmSync(path);
+}
+
 function enterPrivateSystem(): void {
   const changes = join(defaultCacheDir(), "stand-in-driver");
   // Outside of the namespace, this mount point is empty.

@@ -24,11 +24,10 @@ from torch.distributed.fsdp import fully_shard
 DEVICE_TYPE = os.environ["DEVICE"]
 GPU_COUNT = int(os.environ["GPUS"])
 HAS_REAL_GPUS = DEVICE_TYPE == "cuda"
-# The default image of the local market has no compilers, so some checks need a different image.
+# The default image of the local market has no nvcc, so some checks need a different image.
 CAN_RUN_CHECK = {
     "tools": bool(os.environ["TRIED_IMAGE"]),
     "extension": bool(os.environ["TRIED_IMAGE"]),
-    "compile": not HAS_REAL_GPUS or bool(shutil.which("gcc")),
 }
 # When tasks run as plain processes instead of containers, CUDA_VISIBLE_DEVICES lists this task's GPUs.
 GPU_IDS = os.environ.get("CUDA_VISIBLE_DEVICES", "").replace(",", " ").split() or range(GPU_COUNT)
@@ -59,7 +58,7 @@ def check_torch_compile():
         return numbers.sin() + numbers.cos()
 
     numbers = torch.randn(1024, device=DEVICE_TYPE)
-    # Use the eager backend on CPUs, because Inductor needs a compiler that the local market's image lacks.
+    # Use the eager backend on CPUs, because Inductor needs a compiler that the local market's image for CPUs lacks.
     torch.testing.assert_close(
         torch.compile(sin_plus_cos, backend="inductor" if HAS_REAL_GPUS else "eager")(numbers), sin_plus_cos(numbers)
     )

@@ -74,12 +74,14 @@ export async function createPodFiles(
  * `root` and `prefix`: where the task sees the pod's folder and the image's.
  */
 export function imageVariables(
-  { isPython }: LightImage,
+  { isPython, lastOnPath }: LightImage,
   root: string,
   prefix: string | undefined,
 ): Record<string, string> {
   return {
-    PATH: [...(prefix ? [`${prefix}/bin`] : []), root + TOOLS, SYSTEM_PATH].join(":"),
+    PATH: [prefix && `${prefix}/bin`, root + TOOLS, SYSTEM_PATH, lastOnPath && `${prefix}/${lastOnPath}`]
+      .filter(Boolean)
+      .join(":"),
     HOME: root + HOME,
     LANG: "C.UTF-8",
     ...(isPython && { SSL_CERT_FILE: `${prefix}/ssl/cacert.pem` }),

@@ -1,7 +1,7 @@
 /**
  * Adds the torch image's CUDA variant to a running containerd. Importing the wheels would store their gigabytes twice more, for every
- * new cluster. So the imported layer only removes Debian's torch and lists the wheels' hashes, which the image's digest thus covers.
- * Their files are then linked into that layer's snapshot, before any container uses it.
+ * new cluster. So the imported layer only removes Debian's torch and lists the hashes of the wheels and the compilers, which the
+ * image's digest thus covers. Their files are then linked into that layer's snapshot, before any container uses it.
  */
 import { hash, randomUUID } from "node:crypto";
 import { createWriteStream, globSync, readFileSync } from "node:fs";
@@ -15,8 +15,10 @@ import { importImage } from "../images/image-store.ts";
 import { digestOf, header, type Layer, layerOf, writeOciArchive } from "../images/oci-archive.ts";
 import { PYTHON, SITE } from "../images/torch-layer.ts";
 import type { ClusterLayout } from "../layout.ts";
+import { runCommand } from "../machine/command.ts";
 import { ensureTool } from "../tools/install.ts";
 import { lockFileOf, type TorchBuild } from "./builds.ts";
+import COMPILER_PINS from "./compilers.conda.json" with { type: "json" };
 import INSTALLER from "./python.conda.json" with { type: "json" };
 import { ensureWheels, linkInto, TORCH_ENTRIES } from "./wheels.ts";
 
@@ -28,15 +30,22 @@ export interface CudaImageOptions extends CacheOptions {
 }
 
 const NAME = "torch-cuda";
+/** Triton and torch.compile need them at run time. They come last on the PATH, so that those of `--apt g++` take their place. */
+const COMPILERS = "opt/compilers";
+/** Debian's image has no headers. Those of conda's Python are of the same version. */
+const HEADERS = `include/python${PYTHON}`;
 const REPLACED = [`{${SITE},usr/lib/python3/dist-packages}/${TORCH_ENTRIES}`];
 
 /** Returns the variant's reference by digest. */
 export async function addCudaImage(build: TorchBuild, options: CudaImageOptions): Promise<string> {
   const { binDir, layout } = options;
-  const wheels = await ensureWheels(build, await ensureTool(INSTALLER, options), options);
+  const python = await ensureTool(INSTALLER, options);
+  const wheels = await ensureWheels(build, python, options);
+  const compilers = await ensureTool(COMPILER_PINS, options);
   const ctr = ctrOf(binDir, layout.containerdSocket);
   const manifest = JSON.parse(await ctr(["content", "get", digestOf(options.base)]));
   const { config } = JSON.parse(await ctr(["content", "get", manifest.config.digest]));
+  config.Env = config.Env.map((variable: string) => variable.replace(/^PATH=.*/, `$&:/${COMPILERS}/bin`));
   const base: Layer = manifest.layers[0];
 
   await using scratch = await mkdtempDisposable(join(layout.stateDir, `${NAME}-`));
@@ -51,7 +60,11 @@ export async function addCudaImage(build: TorchBuild, options: CudaImageOptions)
   await pinImage(ctr, reference);
 
   const chainId = `sha256:${hash("sha256", `${base.digest} ${(await layerOf(layerFile)).digest}`)}`;
-  await linkInto(wheels, join(await folderOfSnapshot(ctr, chainId), SITE));
+  const root = await folderOfSnapshot(ctr, chainId);
+  await linkInto(wheels, join(root, SITE));
+  await linkInto(compilers, join(root, COMPILERS));
+  await linkInto(join(python, HEADERS), join(root, "usr", HEADERS));
+  await runCommand("chmod", ["-R", "a+rX", join(root, "opt"), join(root, "usr/include")]);
   return reference;
 }
 
@@ -61,6 +74,7 @@ async function writeLayer(output: string, build: TorchBuild, baseRoot: string): 
     layer.entry(header(join(dirname(path), `.wh.${basename(path)}`)), "");
   layer.entry(header(`etc/python${PYTHON}/sitecustomize.py`), ""); // It patches Debian's torch.
   layer.entry(header(`etc/${NAME}.txt`), readFileSync(lockFileOf(build)));
+  layer.entry(header(`etc/${NAME}.json`), JSON.stringify([INSTALLER, COMPILER_PINS]));
   layer.finalize();
   await pipeline(layer, createWriteStream(output));
 }

@@ -55,6 +55,7 @@ export function ensureWheels(build: TorchBuild, prefix: string, options: CacheOp
 
 /** Adds the contents of one folder to another as hard links, or as copies if it is on another file system. */
 export async function linkInto(source: string, target: string): Promise<void> {
+  mkdirSync(target, { recursive: true });
   const args = ["--archive", "--remove-destination", `${source}/.`, target];
   if (!(await succeeds("cp", ["--link", ...args]))) await runCommand("cp", ["--reflink=auto", ...args]);
 }
