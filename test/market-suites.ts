@@ -173,6 +173,19 @@ export const marketSuites: readonly Suite[] = [
       lab: { needs: [...realPods, ...standInDriver, "geth", "program:ip"] },
     },
   ),
+  eachFile(
+    {
+      group: "cuda",
+      files: ["test/gpu/cards/*.slow.test.ts"],
+      needs: [...realPods, ...standInDriver],
+    },
+    {
+      v100: { needs: [...isolatedLightPods, "light-torch", ...standInDriver] },
+      h100: { needs: [...isolatedLightPods, "light-torch", ...standInDriver] },
+      "rtx-4090": { needs: [...realPods, ...standInDriver, "geth", "program:ip"] },
+      vllm: { needs: standInDriver },
+    },
+  ),
   eachFile({
     group: "nvidia",
     files: ["test/nvidia/*.slow.test.ts"],
