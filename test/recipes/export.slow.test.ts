@@ -15,6 +15,7 @@ import { ensureTool } from "../../packages/kubernetes/src/tools/install.ts";
 import { ensureMicromamba } from "../../packages/kubernetes/src/tools/micromamba.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
+import { recipePython } from "./python.ts";
 
 /** This llama.cpp is newer than the one that converts and scores the file. Each has a libggml of its own, and so a prefix too. */
 const RUNNERS = [
@@ -198,5 +199,32 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     const answer = await fetch(new URL("/v1/chat/completions", address), { method: "POST", body });
     assert.match(await answer.text(), TUNED_ANSWER);
     await user.run("stop", "serve");
+  });
+});
+
+it("a thinking model is tuned from a folder, and exported without it", async (t) => {
+  await user.program(await recipePython(), [join(import.meta.dirname, "make_thinker.py")]).output();
+  const capitals = CAPITALS.split(",");
+  const rows = capitals.map((pair, at) => ({ prompt: `Go on from ${pair}`, answer: [...capitals, ...capitals].slice(at, at + 16).join(", ") }));
+  user.write({ "lists.json": JSON.stringify(rows) });
+  await user.run(...words("tune lists.json --model thinker --gpu 0 --learning-rate 0.00001 --to lists"));
+  rmSync(join(user.project, "thinker"), { recursive: true });
+
+  await t.test("its GGUF file gives the trained prompt even if the server turns thinking on", async () => {
+    await user.run(...words("export lists --format gguf --to lists-gguf"));
+    const { samePrompts, heldOut } = JSON.parse(user.read("lists-gguf/output/export.json"));
+    assert.equal(samePrompts, heldOut);
+  });
+
+  await t.test("a file that answers differently keeps the chosen bits, fails, and is not published", async (t) => {
+    const { hub, env } = await serveHub();
+    const said = await user
+      .with({ env })
+      .start(...words("export lists --quantize q4_k_m --publish acme/atlas --name coarse --to coarse --yes"))
+      .said(1);
+    t.diagnostic(said);
+    assert.match(said, /verdict The export answers differently/);
+    assert.match(user.read("coarse/receipt.json"), /lists-Q4_K_M\.gguf/);
+    assert.deepEqual(hub.paths, []);
   });
 });

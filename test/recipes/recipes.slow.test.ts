@@ -1,6 +1,6 @@
 /** Each recipe trains a real pretrained model from the command, with the real package index and Hub. */
 import assert from "node:assert/strict";
-import { globSync } from "node:fs";
+import { globSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
@@ -152,6 +152,23 @@ describe("dekuper tune", { concurrency: 2 }, () => {
     t.diagnostic(output);
     assert.match(output, /rows on 2x CPU/);
     assert.match(output, /^ +Training did not beat a linear head.*\nbest +The linear head scored best/m);
+  });
+
+  it("later rows continue a run's model under the same name, with a new label, and across a resume", async (t) => {
+    const user = await newUser();
+    const [header = "", ...rows] = user.read("tickets.csv").split("\r\n").filter((_, line) => line === 2 || line > 4);
+    const tune = words("tune months.csv --text subject --label team --cpu 1 --epochs 1 --yes");
+    user.write({ "months.csv": [header, ...rows.filter((row) => !row.endsWith(";NA"))].join("\n") });
+    await user.run(...tune, "--to", "january");
+    rmSync(join(user.project, "january"), { recursive: true });
+    user.write({ "months.csv": [header, ...rows].join("\n") });
+    const run = user.start(...tune, ...words("--model months --to february"));
+    await run.output();
+    t.diagnostic(await run.said());
+    const { before, after } = reportOf("february").scores;
+    assert.ok(before.accuracy > 0.55 && before.accuracy < 0.7, "it knows two of the three labels");
+    assert.ok(after.accuracy > 0.8);
+    assert.match(await user.run(...words("tune months.csv --resume --epochs 2")), /Resuming from checkpoint/);
   });
 
   it("a run of 0.5.0 resumes, and a task folder of 0.5.0 runs", { skip }, async () => {

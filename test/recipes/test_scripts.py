@@ -254,6 +254,19 @@ class HonestScores(Case):
         self.finish(clean)
         self.assertEqual(task.report, clean.report)
 
+    def test_long_texts_are_read_whole_and_few_at_a_time(self):
+        def limit_tokens():
+            def check(module, inputs):
+                assert not isinstance(module, torch.nn.Embedding) or inputs[0].numel() <= 4096
+
+            torch.nn.modules.module.register_module_forward_pre_hook(check)
+
+        train, test = ([{**row, "text": "0" * 1000 + row["text"]} for row in texts(16, seed)] for seed in (1, 2))
+        model = save_model(self.folder / "neox", "gpt_neox")
+        task = Task(self.folder / "task", "text_classifier.py", model, train, test, LEARNING_RATE="1e-3", EPOCHS="1")
+        self.finish(task, before=limit_tokens, MAX_LENGTH="1024")
+        self.assertEqual((task.report["rows"]["truncated"], task.report["inputs"]["maxLength"]), (0, 1024))
+
     def test_long_steps_show_their_progress(self):
         log = self.finish(
             self.classifier(LEARNING_RATE="1e-3", EPOCHS="1"),

@@ -186,7 +186,7 @@ def main() -> None:
     ]
     write_json(Path.home() / "export-samples.json", samples)
     if report["verdict"] == "different":
-        raise SystemExit("Error: The export answers differently from the tuned model.")
+        raise SystemExit("Error: The export failed its comparison, so it is kept but not published.")
 
 
 main()

@@ -27,7 +27,7 @@ def run(doing: str, *command: Any, writes: Path | None = None) -> None:
     with tempfile.TemporaryFile("w+", errors="replace") as log:
         process = subprocess.Popen(list(map(str, command)), stdout=log if writes else None, stderr=log)
         while process.poll() is None:
-            if writes and writes.exists():
+            if writes and writes.exists() and writes.stat().st_size > 1e6:
                 meter.show(f"{writes.stat().st_size / 1e6:,.0f} MB")
             time.sleep(0.1)
         if process.returncode != 0:

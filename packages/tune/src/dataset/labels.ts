@@ -80,7 +80,10 @@ export function continuedLabels(
 }
 
 export function labelWarnings(labels: readonly LabelCount[], places: LabelPlaces): string[] {
-  const rare = labels.flatMap(({ label, rows }) => (rows < FEW_ROWS_OF_A_LABEL ? label : []));
+  // A rare spelling of a common label is reported as such.
+  const rare = [...Map.groupBy(labels, ({ label }) => foldLabel(label)).values()].flatMap((spellings) =>
+    spellings.every(({ rows }) => rows < FEW_ROWS_OF_A_LABEL) ? spellings.map(({ label }) => label) : [],
+  );
   const scores = labels.map(({ label }) => label).filter(isNumber);
   return [
     rare.length > 0
