@@ -205,7 +205,10 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
 it("a thinking model is tuned from a folder, and exported without it", async (t) => {
   await user.program(await recipePython(), [join(import.meta.dirname, "make_thinker.py")]).output();
   const capitals = CAPITALS.split(",");
-  const rows = capitals.map((pair, at) => ({ prompt: `Go on from ${pair}`, answer: [...capitals, ...capitals].slice(at, at + 16).join(", ") }));
+  const rows = capitals.map((pair, at) => ({
+    prompt: `Go on from ${pair}`,
+    answer: [...capitals, ...capitals].slice(at, at + 16).join(", "),
+  }));
   user.write({ "lists.json": JSON.stringify(rows) });
   await user.run(...words("tune lists.json --model thinker --gpu 0 --learning-rate 0.00001 --to lists"));
   rmSync(join(user.project, "thinker"), { recursive: true });
@@ -216,15 +219,20 @@ it("a thinking model is tuned from a folder, and exported without it", async (t)
     assert.equal(samePrompts, heldOut);
   });
 
-  await t.test("a file that answers differently keeps the chosen bits, fails, and is not published", async (t) => {
-    const { hub, env } = await serveHub();
-    const said = await user
-      .with({ env })
-      .start(...words("export lists --quantize q4_k_m --publish acme/atlas --name coarse --to coarse --yes"))
-      .said(1);
-    t.diagnostic(said);
-    assert.match(said, /verdict The export answers differently/);
-    assert.match(user.read("coarse/receipt.json"), /lists-Q4_K_M\.gguf/);
-    assert.deepEqual(hub.paths, []);
-  });
+  await t.test(
+    "a file that answers differently keeps the chosen bits, fails, and is not published",
+    async (t) => {
+      const { hub, env } = await serveHub();
+      const said = await user
+        .with({ env })
+        .start(
+          ...words("export lists --quantize q4_k_m --publish acme/atlas --name coarse --to coarse --yes"),
+        )
+        .said(1);
+      t.diagnostic(said);
+      assert.match(said, /verdict The export answers differently/);
+      assert.match(user.read("coarse/receipt.json"), /lists-Q4_K_M\.gguf/);
+      assert.deepEqual(hub.paths, []);
+    },
+  );
 });

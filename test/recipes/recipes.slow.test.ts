@@ -156,7 +156,10 @@ describe("dekuper tune", { concurrency: 2 }, () => {
 
   it("later rows continue a run's model under the same name, with a new label, and across a resume", async (t) => {
     const user = await newUser();
-    const [header = "", ...rows] = user.read("tickets.csv").split("\r\n").filter((_, line) => line === 2 || line > 4);
+    const [header = "", ...rows] = user
+      .read("tickets.csv")
+      .split("\r\n")
+      .filter((_, line) => line === 2 || line > 4);
     const tune = words("tune months.csv --text subject --label team --cpu 1 --epochs 1 --yes");
     user.write({ "months.csv": [header, ...rows.filter((row) => !row.endsWith(";NA"))].join("\n") });
     await user.run(...tune, "--to", "january");

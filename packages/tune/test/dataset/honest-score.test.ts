@@ -38,7 +38,10 @@ describe("labels that differ only in case", () => {
   it("get a warning up to a hundredth of the rows, and a question above that", async () => {
     const [few, many] = [await check(withStrays(4)), await check(withStrays(5))];
     assert.deepEqual([asked(few), asked(many)], [[], ["similar-labels"]]);
-    assert.match(String(few.warnings), /^These labels look alike.*"good" \(first in line 2\), "Good" \(lines 401, /);
+    assert.match(
+      String(few.warnings),
+      /^These labels look alike.*"good" \(first in line 2\), "Good" \(lines 401, /,
+    );
   });
 
   it("become one label by the question's remedy", async () => {
