@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { isOver, type RunSummary } from "../../packages/client/src/chain/runs.ts";
+import { readQueue } from "../../packages/client/src/transport/read-queue.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { jsonHere, outputHere } from "../kit/in-process.ts";
@@ -41,13 +42,17 @@ describe("a machine whose job has ended", () => {
     const { user } = consumer;
     const places = `. "$HOME" "\${TMPDIR:-/tmp}" "$CHECKPOINT_DIR" /output`;
     const script = [
-      `for folder in ${places}; do ls -d "$folder"/left-* 2>/dev/null || :; done`,
+      `for folder in ${places} /etc; do ls -d "$folder"/left-* 2>/dev/null || :; done`,
       'grep -ls "slee[p].86399" /proc/[0-9]*/cmdline || :',
       'echo "trial $N: $(cat code gone)"',
+      "{ readlink /proc/self/ns/pid; cut -d ' ' -f 22 /proc/1/stat; } >/output/pod",
       `for folder in ${places}; do mkdir "$folder/left-$N"; echo $N >"$folder/left-$N/file"; done`,
       "echo changed >code; rm gone",
       '[ "$N" != 1 ] || { setsid sleep $((86400 - 1)) >/dev/null 2>&1 & }',
-      '[ "$N" != 3 ] || exit 7',
+      // No cleaning can undo this, so the next job gets a new pod. A light market's image is read-only.
+      '[ "$N" != 2 ] || touch /etc/left-2 2>/dev/null || :',
+      // With a checkpoint, a command that fails would be started again.
+      '[ "$N" != 3 ] || { rm -r "$CHECKPOINT_DIR/left-3"; exit 7; }',
     ];
     user.write({ code: "as ", gone: "submitted" });
     const file = user.task("fit", script.join("\n"), { ...WHOLE_NODE, inputs: ["code", "gone"] });
@@ -74,6 +79,11 @@ describe("a machine whose job has ended", () => {
         runs.map(({ end }) => end?.kind),
         ["succeeded", "succeeded", "failed", "succeeded", "succeeded"],
       );
+    });
+
+    await t.test("they share a pod, unless one has changed the image", () => {
+      const [first, second, ...later] = numbers.map((at) => user.read(`got/fit-${at}/output/pod`));
+      assert.deepEqual([second, new Set(later).size], [first, 1]);
     });
 
     await t.test("the chain records each result", async () => {
@@ -103,7 +113,7 @@ describe("a machine whose job has ended", () => {
     const submit = (name: string, command: string, fields = {}) =>
       user.run(
         "run",
-        user.task(name, command, { ...WHOLE_NODE, ...fields }),
+        user.task(name, `echo ${name} >/output/name; ${command}`, { ...WHOLE_NODE, ...fields }),
         "--wait",
         "--detach",
         "--to",
@@ -133,5 +143,25 @@ describe("a machine whose job has ended", () => {
     });
     assert.equal(sum(runs.map(({ cost }) => BigInt(cost))), sum(orders.map(({ paid }) => paid)));
     for (const name of ["one", "two", "three"]) await outputHere(user, "verify", user.path(name), "--strict");
+  });
+
+  const skip = process.env.DEKUPER_TEST_PODS === "real" && "only a light market's providers keep a queue";
+  it("goes to a colleague whose run is ahead of the next job", { skip }, async () => {
+    const [own, colleague] = [await network.consumer(), await network.consumer()];
+    const submit = ({ user }: Consumer, name: string) =>
+      user.run("run", user.task(name, `echo begun; ${HOLD}`, WHOLE_NODE), "--wait", "--detach");
+    await submit(own, "first");
+    await own.user.untilLogged("first", /begun/);
+    await submit(colleague, "between");
+    const queue = () => readQueue(own.session.links, network.provider(0).operator.address);
+    await until("the colleague's ticket", async () => (await queue())?.tickets.length === 1);
+    await submit(own, "last");
+    await own.user.run("extend", "first", "10m", "--yes");
+    await own.user.release("first");
+    await colleague.user.untilLogged("between", /begun/);
+    assert.equal((await jsonHere<ListedRun>(own.user, "show", "last")).phase, "waiting");
+    await colleague.user.release("between");
+    await own.user.untilLogged("last", /begun/);
+    await own.user.release("last");
   });
 });

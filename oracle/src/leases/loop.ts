@@ -64,14 +64,14 @@ export class LeaseLoop {
   /** Reads the cluster and plans again. */
   wake(): void {
     this.deps.cluster.changed();
-    this.woken.abort();
+    this.woken.abort(null);
   }
 
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   hurry(): void {
     this.hurryUntil = this.deps.clock.now() + FAST_POLL_DURATION_MS;
     this.lookAt = 0;
-    this.woken.abort();
+    this.woken.abort(null);
   }
 
   async run(signal: AbortSignal): Promise<void> {

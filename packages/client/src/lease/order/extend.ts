@@ -112,9 +112,8 @@ async function requestSignedExtension(options: ExtendOptions, { node, taskId, in
 async function waitUntilApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
   const { links, seconds, signal } = options;
   const look = async (): Promise<boolean> => {
-    const status = await askStatus(links, { ...lease, job: jobAt(options.run, lease) }, signal).catch(
-      () => undefined,
-    ); // the next poll asks again
+    const job = { ...lease, job: jobAt(options.run, lease) };
+    const status = await askStatus(links, job, signal).catch(() => undefined); // the next poll asks again
     if ((status?.extendedSeconds ?? 0) >= (lease.extendedSeconds ?? 0) + seconds) return true;
     if (status?.phase !== "ending" && status?.phase !== "over") return false;
     throw runEndedError(

@@ -110,6 +110,7 @@ export class LeaseWatch {
   #isGivingUp = false;
   #wasOnline = true;
   #wasOrdered = true;
+  #wasSeenOver = false;
   #warnedAttempt: number | undefined;
   #diskWarnedAt = Number.NEGATIVE_INFINITY;
 
@@ -355,11 +356,16 @@ export class LeaseWatch {
   }
 
   async #onSilence(): Promise<boolean> {
-    const { market, links, clock, lostAfter } = this.#sites.options;
+    const { market, links, clock, lostAfter, canReplace } = this.#sites.options;
     const { node, taskId, index } = this.lease;
     const isMissed = await this.#isMissed();
     if (!this.health.isAway) return false;
-    if (await this.#isOverOnChain()) return true;
+    if (await this.#isOverOnChain()) {
+      // The node may have come back and ended the lease since the request began. Only it can say whether the run must go on.
+      const isFinal = this.#wasSeenOver || !canReplace || this.why !== undefined;
+      this.#wasSeenOver = true;
+      return isFinal;
+    }
     const terms = await market.lease(taskId, index).catch(() => null); // the balance check reports an outage
     if (terms === null) this.health = { ...this.health, offlineAt: clock.now() };
     if (terms === null) return false;

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { DekuperError, msg, option } from "@dekuper/protocol";
@@ -57,9 +58,10 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
    */
   const laterIn = async (
     folder: string,
-    { id, run, createdAt }: RunRecord,
+    { id, run, createdAt, isClosed, wishes }: RunRecord,
   ): Promise<RunRecord | undefined> => {
-    if (run === undefined) return undefined;
+    // Nobody has resumed a run that is undisturbed and has no files yet, so a short job need not read all other records.
+    if (run === undefined || (!isClosed && wishes.length === 0 && !existsSync(folder))) return undefined;
     const later = await loadSelectedRecords(store, false, (heads) =>
       heads.filter((other) => other.folder === folder && other.id !== id && other.createdAt > createdAt),
     );

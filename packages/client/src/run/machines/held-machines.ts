@@ -58,7 +58,7 @@ class HeldMachines {
   offer(machine: HeldMachine): void {
     const alarm = new Alarm(this.#account.host.clock);
     this.#entries.set(machine.holder.id, { ...machine, state: "free", alarm });
-    machine.recorded.catch(() => this.#entries.delete(machine.holder.id));
+    machine.recorded.catch(() => this.#entries.delete(machine.holder.id)); // the holder's step reports it
   }
 
   /** Lets a run `start` on a machine that fits it. Returns false if there is none. */
@@ -85,14 +85,15 @@ class HeldMachines {
     if (entry === undefined) return false;
     const [line, { clock }] = [lineOf(this.#account), this.#account.host];
     const began = clock.now();
-    const isWanted = (): boolean =>
-      entry.called === undefined
-        ? clock.now() < began + TAKER_WAIT_MS && line.hasWaiting(entry.holder)
-        : clock.now() < began + CALLED_WAIT_MS;
+    let until = began + TAKER_WAIT_MS;
+    const isWanted = (): boolean => clock.now() < until && line.hasWaiting(entry.holder);
     try {
       while (entry.state === "tried" || (entry.state === "free" && isWanted())) {
-        if (entry.state === "free")
-          entry.called ??= line.wakeNext(entry.holder, (next) => fitsMachine(next, entry.holder, entry.hold));
+        // A run that was woken goes back to sleep if its record has changed meanwhile.
+        if (entry.state === "free" && !(entry.called && line.isCalled(entry.called))) {
+          entry.called = line.wakeNext(entry.holder, (next) => fitsMachine(next, entry.holder, entry.hold));
+          if (entry.called) until = began + CALLED_WAIT_MS;
+        }
         await entry.alarm.sleep(TAKER_POLL_MS, signal);
       }
     } finally {

@@ -126,7 +126,7 @@ export function orderOptionsFor(
       await consentToOffer(context, task, offer);
       context.ticket?.choose(offer);
       // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.
-      if (kind === "move" || planned.phase === "waiting")
+      if (kind === "move" || (kind !== "rerun" && planned.phase === "waiting"))
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
     },
     onUnordered: async (): Promise<void> => void (await context.update(withoutPendingOrder)),

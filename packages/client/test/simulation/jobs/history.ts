@@ -54,6 +54,12 @@ class JobHistory {
     const around = { world, chain: this.#chain, observer: this.#books };
     this.#providers = [2_000_000n, 2_000_000n].map((rate, at) => new SmallProvider(around, at + 1, rate));
     const [providers, machine] = [this.#providers, this.#machine];
+    machine.observer = {
+      onRecord: (program, { name, phase, end }, before) =>
+        phase !== before?.phase && program.note(`records ${name} as ${phase} ${end?.kind ?? ""}`),
+      onCopied: () => undefined,
+      onDelivered: () => undefined,
+    };
     const trust = new Trust(around, providers, machine);
     this.#terminal = new Terminal({ ...around, machine, providers, trust });
   }
@@ -102,7 +108,7 @@ class JobHistory {
           return run.stop({ now: random.chance(0.3), patienceMs: PATIENCE_MS });
         }),
       move: () => this.#onJob("moves", (run) => run.move({ patienceMs: PATIENCE_MS })),
-      "lost provider": () => this.#providers.every(({ state }) => state === "up") && provider.lose(),
+      "lost provider": () => forAWhile(() => provider.lose(), set({ state: "up" })),
       "silent provider": () => forAWhile(set({ state: "away" }), set({ state: "up" })),
       drain: () => forAWhile(set({ drainAt: world.now + 30 }), set({ drainAt: undefined })),
       colleague: () => forAWhile(set({ isReserved: true }), set({ isReserved: false })),
