@@ -3,7 +3,7 @@
  * the outputs, so that a consumer can verify every downloaded byte against the chain.
  */
 
-import { type Address, concat, type Hex, recoverTypedDataAddress } from "viem";
+import { type Address, concatHex, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
 import { canonicalJson } from "../base/canonical-json.ts";
 import { count, hex32, passthroughObject, unixSeconds } from "../base/codecs.ts";
@@ -95,7 +95,7 @@ export function leaseResultDigest([first, ...later]: readonly [Digest, ...Digest
  * from the chain which results a lease's digest stands for.
  */
 export const encodeResultList = (results: readonly Digest[]): Hex =>
-  concat(results.length > 1 ? results : []);
+  concatHex(results.length > 1 ? results : []);
 
 /** The length of a call of `complete` in hex: `0x`, the selector and three words. */
 const COMPLETE_CALL_LENGTH = 2 + 8 + 3 * 64;
