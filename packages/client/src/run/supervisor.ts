@@ -157,7 +157,8 @@ export class Supervisor {
       const adopted = await this.adopt(signal);
       this.#health.takeOver(adopted);
       if (isLead(adopted)) tending = tendGroup(account, adopted, this.#health.duties, over.signal);
-      await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
+      await this.#health.save(); // or the first step would be planned on a record that is about to change
+      if (adopted.isPreparing) await this.#update((record) => ({ ...record, isPreparing: undefined }));
       const plan = async (record: RunRecord, now: number): Promise<Step> => {
         if (this.#standInLine(record)?.isAwake === false) return { kind: "wait" };
         await this.#observer.supervise(record, signal);

@@ -23,6 +23,8 @@ export const MAX_HEADS = 4;
 /** Heads that keep failing for reasons of their own let others pass, until this many runs of a shape are awake. */
 export const MAX_AWAKE = 16;
 const TRIES_UNTIL_STUCK = 3;
+/** While machines pass from job to job, each run would be a head for a moment. So a full market is searched only this often. */
+const SEARCH_GAP_MS = 5_000;
 
 /** A run's place in the line. */
 export class Place {
@@ -56,6 +58,12 @@ export class Place {
       this.#wake = wake;
     }, signal);
     this.isDue = true;
+    for (
+      let ms = this.lane.restMs();
+      ms > 0 && !this.isCalled && onlyWaits(this.record);
+      ms = this.lane.restMs()
+    )
+      await this.alarm.sleep(ms, signal);
   }
 
   wake(): void {
@@ -70,6 +78,8 @@ interface Lane {
   /** The oldest first. */
   readonly places: Place[];
   readonly awake: Set<Place>;
+  /** Returns how long a new head waits before its first search. */
+  restMs: () => number;
 }
 
 interface LimitedGroup {
@@ -114,7 +124,12 @@ export class WaitingLine {
   /** Adds a run that this process supervises. Its supervisor must `note` each change of the record, and `leave`. */
   enter(record: RunRecord): Place {
     const shape = shapeOf(record);
-    const lane = getOrCreate(this.#lanes, shape, () => ({ shape, places: [], awake: new Set<Place>() }));
+    const lane = getOrCreate(this.#lanes, shape, () => ({
+      shape,
+      places: [],
+      awake: new Set<Place>(),
+      restMs: () => 0,
+    }));
     const place = new Place(record, lane, new Alarm(this.#account.host.clock));
     lane.places.splice(lane.places.findLastIndex((other) => inOrder(other, place) <= 0) + 1, 0, place);
     this.#places.set(record.id, place);
@@ -178,12 +193,22 @@ export class WaitingLine {
       if (!place.isHead && !isAdmitted(place)) continue;
       if (asked++ >= MAX_AWAKE) break;
       if (!accepts(place.record)) continue;
+      if (place.isHead && place.record.retries.hire?.error.details.busy !== undefined) {
+        const { clock } = this.#account.host;
+        const until = clock.now() + SEARCH_GAP_MS;
+        place.lane.restMs = () => Math.min(SEARCH_GAP_MS, until - clock.now());
+      }
       place.isCalled = place.isDue = true;
       place.lane.awake.add(place);
       place.wake();
       return place.record.id;
     }
     return undefined;
+  }
+
+  /** Tells whether a run that `wakeNext` has returned has yet to try the machine. */
+  isCalled(id: Hex): boolean {
+    return this.#places.get(id)?.isCalled === true;
   }
 
   /** Sleeps until the record of a run that another process supervises has changed, or that process is gone. */
