@@ -133,5 +133,5 @@ export async function cleanUpEndedRuns(account: Account, runs: readonly Internal
       await account.host.files.dropInputs(record.task?.inputs ?? record.run.taskId);
     else await account.groups.releaseInputs(record);
   }
-  await account.groups.releaseFinished();
+  await account.groups.releaseFinished(runs.map(({ record }) => record));
 }

@@ -23,6 +23,7 @@ export function headOf(record: RunRecord): RecordHead {
     }),
     ...(controller?.lease && { controllerOrder: controller.lease.taskId }),
     ...(isUntouched(record) && { untouched: record }),
+    ...(run?.rerun && { rerun: run.rerun }),
     ...(end && { endKind: end.kind }),
   };
 }

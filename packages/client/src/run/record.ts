@@ -396,6 +396,8 @@ export interface RecordHead
     | (Pick<Trial, "sweepId" | "sweep" | "number"> & { readonly kind: "sweep" | "list" | "roles" })
     | undefined;
   readonly controllerOrder?: Hex | undefined;
+  /** Set if the run has taken over the machine of another. */
+  readonly rerun?: Run["rerun"];
   /** The whole record, if the run is an untouched member. */
   readonly untouched?: RunRecord | undefined;
   readonly endKind?: EndKind | undefined;

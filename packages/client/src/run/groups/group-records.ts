@@ -87,9 +87,14 @@ export class GroupRecords {
     if (group !== undefined) await this.#release(group);
   }
 
-  /** Like `releaseInputs`, for the groups whose last member was closed by a process that died just then. */
-  async releaseFinished(): Promise<void> {
-    for (const group of await this.#host.store.groups.open(false)) await this.#release(group);
+  /**
+   * Like `releaseInputs`, for the groups whose last member was closed by a process that died just then. Those with an open
+   * member among the `known` records are not read.
+   */
+  async releaseFinished(known: readonly (RunRecord | undefined)[] = []): Promise<void> {
+    const going = new Set(known.map((record) => !record?.isClosed && record?.trial?.sweepId));
+    for (const group of await this.#host.store.groups.open(false))
+      if (!going.has(group.id)) await this.#release(group);
   }
 
   async #release(group: GroupRecord): Promise<void> {

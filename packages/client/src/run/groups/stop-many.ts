@@ -3,6 +3,7 @@
 import type { EndReason } from "@dekuper/protocol";
 import { END_RULES } from "../../model/ends.ts";
 import type { Account } from "../account.ts";
+import { withPossibleOrders } from "../managed/catch-up.ts";
 import { hasRemoteController } from "../managed/control.ts";
 import type { InternalOverview } from "../overview.ts";
 import { isUntouched, type RunRecord, runOf, type StopRequest, stopRequestOf } from "../record.ts";
@@ -49,9 +50,14 @@ export async function stopMany<Run extends InternalOverview>(
   }
   await stopEach(runs.filter((run) => !bulk.has(run)));
   const [cancelled, rest]: [Run[], Run[]] = [[], []];
+  // A controller that never heard of the stop may have ordered for a member.
+  const managed = [...bulk].flatMap(({ record }) => (record?.controller ? record : []));
+  const ordered = new Set<RunRecord | undefined>();
+  for (const own of Map.groupBy(managed, ({ consumer }) => consumer).values())
+    for (const record of await withPossibleOrders(account, own)) ordered.add(record);
   for (const run of bulk) {
     const record = await account.update((run.record as RunRecord).id, (now) =>
-      isUntouched(now) ? cancelledIfStopped(withStop(now), account.now()) : now,
+      isUntouched(now) && !ordered.has(run.record) ? cancelledIfStopped(withStop(now), account.now()) : now,
     );
     (record.end !== undefined && runOf(record) === undefined ? cancelled : rest).push(run);
   }

@@ -1,6 +1,7 @@
 /** Sums up sweeps and lists from the summaries of their members' records, so that a listing reads no finished member's file. */
 
 import type { Hex } from "viem";
+import { type OrderShare, shareOfOrder } from "../../chain/job-costs.ts";
 import { costSoFarOf, isOver, type RunSummary } from "../../chain/runs.ts";
 import { endRuleOf } from "../../model/ends.ts";
 import type { Origin, RecordHead } from "../record.ts";
@@ -61,6 +62,15 @@ export function summarizeGroups(
   const byId = new Map(orders.map((order) => [order.taskId, order]));
   const ordersOf = (ids: readonly (Hex | undefined)[]): RunSummary[] =>
     [...new Set(ids)].flatMap((id) => (id && byId.get(id)) || []);
+  const starts = new Map(
+    heads.flatMap(({ rerun }) => (rerun?.job ? [[`${rerun.taskId} ${rerun.job}`, rerun.at]] : [])),
+  );
+  // A machine may also run the jobs of other groups.
+  const sharesOf = ({ orders = [], rerun }: RecordHead): OrderShare[] =>
+    ordersOf(orders).map((order) => {
+      const job = (rerun?.taskId === order.taskId && rerun.job) || 1;
+      return shareOfOrder(order, { rerun }, starts.get(`${order.taskId} ${job + 1}`), now);
+    });
   return [...Map.groupBy(heads.filter(isFolded), ({ trial }) => trial?.sweepId ?? "")].map(
     ([id, attempts]) => {
       const [{ trial, origin, createdAt }] = attempts as [RecordHead];
@@ -71,7 +81,8 @@ export function summarizeGroups(
       );
       for (const own of members.values())
         counts[stateOf(own.find(({ isAtRest }) => !isAtRest) ?? (own[0] as RecordHead))]++;
-      const own = ordersOf(attempts.flatMap((head) => head.orders ?? []));
+      const shares = attempts.flatMap(sharesOf);
+      const own = shares.map(({ summary }) => summary);
       const controllers = ordersOf(attempts.map(({ controllerOrder }) => controllerOrder));
       const isActive = counts.waiting > 0 || (counts.running > 0 && !own.every(isOver));
       return {
@@ -85,7 +96,10 @@ export function summarizeGroups(
         endedAt:
           isActive || own.length === 0 ? undefined : Math.max(...own.map(({ endedAt = now }) => endedAt)),
         size: members.size,
-        cost: [...own, ...controllers].reduce((sum, order) => sum + costSoFarOf(order, now), 0n),
+        cost: [
+          ...shares.map(({ cost }) => cost),
+          ...controllers.map((order) => costSoFarOf(order, now)),
+        ].reduce((sum, cost) => sum + cost, 0n),
         ratePerHour: own.reduce(
           (sum, { state, ratePerHour }) => sum + (state === "running" ? ratePerHour : 0n),
           0n,

@@ -102,8 +102,10 @@ export async function superviseManagedRuns(
       // A stop must get through even on a full disk. The report shows that the earlier settings still apply.
     }
     for (const id of ids) {
-      const apply = (record: RunRecord) =>
-        cancelledIfStopped(withRequests(record, wishes[id]), account.now());
+      const apply = (record: RunRecord): RunRecord => {
+        const asked = withRequests(record, wishes[id]);
+        return asked.unsureUntil === undefined ? cancelledIfStopped(asked, account.now()) : asked;
+      };
       if (wishes[id]?.length) runs.note(await account.update(id, apply));
     }
     await report();

@@ -108,8 +108,8 @@ export async function beginDelegation(
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
         for (const id of ids) await account.update(id, (record) => ({ ...record, end, isClosed: true }));
-        for (const id of ids.slice(0, 1)) await host.files.dropInputs(id);
-        await account.groups.releaseFinished();
+        const first = await account.load(ids[0] as Hex);
+        await (first.trial ? account.groups.releaseInputs(first) : host.files.dropInputs(first.id));
         release();
         await controllers.allowances.collect(addressOf(access));
         throw thrown;

@@ -16,7 +16,7 @@ import { memoryHost } from "../../../src/run/memory/host.ts";
 import { overviewOf } from "../../../src/run/overview.ts";
 import { newRecord } from "../../../src/run/phase.ts";
 import { isUntouched, type RunRecord, stopRequestOf } from "../../../src/run/record.ts";
-import { readHeads } from "../../../src/run/record-heads.ts";
+import { headOf, readHeads } from "../../../src/run/record-heads.ts";
 import { concealUnorderedRecords } from "../../../src/run/secrets.ts";
 import { selectRuns } from "../../../src/run/selection.ts";
 import { aRun, aSpec } from "../../builders.ts";
@@ -168,6 +168,34 @@ describe("a large sweep", () => {
       selected.heads.map(({ name }) => name),
       ["fit-3"],
     );
+  });
+
+  it("costs only its own jobs' part of a machine that goes on to work for another", () => {
+    const {
+      taskId,
+      consumer,
+      order,
+      leases: [lease],
+    } = aRun();
+    const money = { state: "completed", ratePerHour: 3_600n, paid: 100n, endedAt: 100 } as const;
+    const mined = {
+      taskId,
+      consumer,
+      order,
+      orderedAt: 0,
+      ...money,
+      leases: [{ ...(lease ?? assert.fail()), ...money }],
+    };
+    const job = (number: number, sweepId: string, at: number): RunRecord =>
+      aTrial(number, {
+        trial: { sweepId, sweep: sweepId, number, values: {} },
+        run: { ...aRun(), ...(number > 1 && { rerun: { taskId, at, extendedSeconds: 0, job: number } }) },
+      });
+    const heads = [job(3, "other", 30), job(2, "fit", 10), job(1, "fit", 0)].map(headOf);
+    assert.partialDeepStrictEqual(summarizeGroups(heads, [mined], new Set(), 200), [
+      { name: "other", cost: 70n },
+      { name: "fit", cost: 30n, endedAt: 30 },
+    ]);
   });
 
   it("orders nothing more from the first moment of a stop, which handles only its running trials and one other", async (t) => {
