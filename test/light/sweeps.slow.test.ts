@@ -148,10 +148,17 @@ describe("a sweep with a failure", { concurrency: 2 }, () => {
     const planned = (...flags: string[]) => user.json<Sweep>("plan", ...sweep, ...flags).then(actionsOf);
     await user.shell(`dekuper run ${sweep.join(" ")} --yes 2>errors | tee log >/dev/null`).output();
 
-    await t.test("the failure is printed when it happens", async () => {
-      assert.match(user.read("errors"), /^✗ fit-2 \(N=2\): /m);
-      assert.match(user.read("log"), /dekuper run .*--only-failed/);
-    });
+    await t.test(
+      "the failure is printed when it happens, and the sweep has one row in the list",
+      async () => {
+        assert.match(user.read("errors"), /^✗ fit-2 \(N=2\): /m);
+        assert.match(user.read("log"), /dekuper run .*--only-failed/);
+        assert.match(
+          await user.run("list"),
+          /^RUN .*\nfit +3 trials +2 done, 1 failed .*\n\nnext: dekuper show fit\n/,
+        );
+      },
+    );
 
     await t.test(
       "its logs and its table are no change, but a settings file is, whatever its name",

@@ -167,7 +167,7 @@ export function SweepRow({
   const end = hasRoles ? (entry?.end ?? runs[0]?.end) : undefined;
   const { title, tone } = end && !tally.running ? endHeadline(end) : sweepHeadline(tally);
   const isMixed = !hasRoles && Object.keys(tally).length > 1;
-  const scoreName = ranking?.means.length ? "mean " : ranking?.rankedBy === "best" ? "best " : "";
+  const scoreName = ranking?.means.length ? "mean" : ranking?.rankedBy === "best" ? "best" : "";
   const size =
     ranking?.isRanked === false
       ? `List of ${counted(trials.length, "job")}`
@@ -205,7 +205,8 @@ export function SweepRow({
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatMetricValue(value)}</span>
-        <small>{value !== undefined && scoreName + metric}</small>
+        <small>{value !== undefined && metric}</small>
+        {value !== undefined && scoreName && <small>{scoreName}</small>}
       </div>
       <div className={styles.cost}>
         <span>{formatMoney(cost, row.token)}</span>

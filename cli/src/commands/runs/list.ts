@@ -1,25 +1,55 @@
+import type { RunOverview } from "@dekuper/client";
+import type { GroupSummary } from "@dekuper/client/internal/runs";
+import { formatCount } from "@dekuper/client/internal/tasks";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
-import { groupNameOrId } from "../../runs/member-table.ts";
+import { argumentsFor, groupNameOrId } from "../../runs/member-table.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
 import { fetchCommandsFor, printUnfetched } from "../../runs/unfetched.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
 const SHOWN_RUNS = 50;
 
-/** `dekuper list`: lists the account's runs, newest first. */
+const describeSize = ({ size, kind }: GroupSummary): string =>
+  `${formatCount(size)} ${kind === "list" ? "job" : "trial"}${size === 1 ? "" : "s"}`;
+
+function formatGroupState(out: Terminal, group: GroupSummary): string {
+  const { isActive, size, waiting, running, succeeded, failed, stopped } = group;
+  if (succeeded === size) return out.paint("green", "done");
+  const counted = (count: number, state: string): string =>
+    count > 0 ? `${formatCount(count)} ${state}` : "";
+  const parts = [
+    isActive && (running > 0 ? out.paint("cyan", "running") : out.paint("yellow", "waiting")),
+    counted(succeeded, "done"),
+    failed > 0 && out.paint("red", counted(failed, "failed")),
+    !isActive && counted(stopped, "stopped"),
+    !isActive && counted(running + waiting, "ended"),
+  ];
+  return parts.filter(Boolean).join(", ");
+}
+
+/** `dekuper list`: lists the account's runs, newest first. A sweep or a list has one row, but the JSON has each of its runs. */
 export const list: Handler<{ all?: boolean }> = async (context, _, { all = false }) => {
   const { dekuper, token } = await context.session();
   const isComplete = all || context.out.json;
-  const found = await dekuper.listSelected(isComplete ? undefined : { newest: SHOWN_RUNS + 1 });
+  const newest = all ? Number.POSITIVE_INFINITY : SHOWN_RUNS + 1;
+  const found = await dekuper.listSelected(context.out.json ? undefined : { newest, foldsGroups: true });
+  const groups = new Map((context.out.json ? [] : await dekuper.listGroups()).map((one) => [one.id, one]));
+  const groupOf = ({ local }: RunOverview): GroupSummary | undefined =>
+    groups.get(local?.trial?.sweepId ?? "");
   // JSON has `isDelivered`, so it needs the providers only for a result that may have come late.
   const asked = context.out.json ? found.filter(({ end }) => end?.kind === "silent") : found;
   const unfetched = await dekuper.findUnfetched(asked, context.signal);
   const unfetchedById = new Map(unfetched.map((one) => [one.run.id, one]));
-  const runs = found
-    .filter(({ isActive }, at) => isComplete || isActive || at < SHOWN_RUNS)
+  // One run stands for each sweep or list.
+  const rows = [...Map.groupBy(found, (run) => groupOf(run) ?? run).values()].map(
+    ([run]) => run as RunOverview,
+  );
+  const runs = rows
+    .filter((run, at) => isComplete || (groupOf(run) ?? run).isActive || at < SHOWN_RUNS)
     .map((run) => unfetchedById.get(run.id)?.run ?? run);
   const now = Date.now() / 1000;
   const earlier = Map.groupBy(
@@ -32,15 +62,15 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       run.isSuperseded ? [] : { ...runJson(run), earlier: earlier.get(run.taskId)?.map(runJson) ?? [] },
     ),
     print: (out) => {
-      const [newest] = runs;
-      if (newest === undefined) {
+      const [first] = runs;
+      if (first === undefined) {
         out.line("No runs yet.");
         return out.next("dekuper run --help");
       }
       const leftOf = ({ warmUntil, timeLimitAt: end = warmUntil }: (typeof runs)[number]): string =>
         end === undefined ? "-" : formatSeconds(Math.max(0, end - now));
-      const hasLimits = runs.some((run) => leftOf(run) !== "-");
-      const project = projectColumnFor(runs);
+      const hasLimits = runs.some((run) => !groupOf(run) && leftOf(run) !== "-");
+      const project = projectColumnFor(runs.map((run) => ({ ...run, name: groupOf(run)?.name ?? run.name })));
       printTable(
         out,
         [
@@ -53,33 +83,39 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
           { title: "COST", right: true },
           { title: "AGE", right: true, spare: 2 },
         ],
-        runs.map((run) => [
-          withAllowancePrefix(run),
-          ...project.cellOf(run),
-          shortRunId(run),
-          formatRunState(out, run, unfetchedById.get(run.id)?.endKind),
-          formatSeconds(runSecondsOf(run, now)),
-          ...(hasLimits ? [leftOf(run)] : []),
-          formatMoney(run.cost, token),
-          formatSeconds(now - run.startedAt).replace(/ .*/, ""),
-        ]),
+        runs.map((run) => {
+          const group = groupOf(run);
+          const { startedAt = group?.submittedAt ?? now, endedAt = now, cost } = group ?? run;
+          return [
+            withAllowancePrefix(run, group?.name),
+            ...project.cellOf(run),
+            group ? describeSize(group) : shortRunId(run),
+            group
+              ? formatGroupState(out, group)
+              : formatRunState(out, run, unfetchedById.get(run.id)?.endKind),
+            formatSeconds(group ? Math.max(0, endedAt - startedAt) : runSecondsOf(run, now)),
+            ...(hasLimits ? [group ? "-" : leftOf(run)] : []),
+            formatMoney(cost, token),
+            formatSeconds(Math.max(0, now - startedAt)).replace(/ .*/, ""),
+          ];
+        }),
       );
-      if (runs.length < found.length)
+      if (runs.length < rows.length)
         out.paragraph(
           `Older runs that have ended are not shown. ${out.typed("dekuper list --all")} has them.`,
         );
-      const unattended = runs.filter(
+      const unattended = found.filter(
         ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
       );
-      const troubled = runs.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
+      const troubled = found.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
-        out.warningParagraph(`\nNeeds your attention: ${troubled.map((run) => shortRunId(run)).join(" ")}`);
+        out.warningParagraph(`\nNeeds your attention: ${argumentsFor(troubled).join(" ")}`);
       printUnfetched(out, unfetched);
       const fetch = fetchCommandsFor(unfetched);
       if (unattended.length === 0)
         return out.next(
           ...fetch,
-          `dekuper show ${troubled[0] ? shortRunId(troubled[0]) : groupNameOrId(newest)}`,
+          `dekuper show ${troubled[0] ? shortRunId(troubled[0]) : groupNameOrId(first)}`,
         );
       const names = [
         ...new Set(
