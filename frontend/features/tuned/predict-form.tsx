@@ -120,7 +120,7 @@ function Problem({ error, onSkip }: { error: Error; onSkip: () => void }) {
       {fault === "bad-rows" && (
         <div>
           <Button size="small" onClick={onSkip}>
-            Leave them without a prediction
+            Leave such rows without a prediction
           </Button>
         </div>
       )}

@@ -250,24 +250,25 @@ it(
     await untilPriced(page);
     assert.deepEqual(await labels.allTextContents(), ["Billing 20", "Repair 10", "Shipping 10"]);
 
-    await addData(
-      page,
-      "long.csv",
-      `text,label\n${ticketLines(30).replaceAll("My", "So it goes on. ".repeat(200))}`,
-    );
-    await panel.getByRole("figure", { name: "Example" }).getByText("cut off").waitFor();
-    await assertBlocked(page);
-    await looksRight(page, "recipe-long");
-    await button(page, "Cut them off").click();
-    await untilPriced(page);
-    await addData(
-      page,
-      "longer.csv",
-      `text,label\n${ticketLines(30).replaceAll("My", "So it goes on. ".repeat(210))}`,
-    );
-    await button(page, "Use a model that reads more").click();
-    await untilPriced(page);
-    assert.ok(Number((await draftTaskOf(page)).env.MAX_LENGTH) > 1_000);
+    const long = `text,label\n${ticketLines(30).replaceAll("My", "So it goes on. ".repeat(250))}`;
+    const lengthLimit = async (): Promise<number> => {
+      await untilPriced(page);
+      return Number((await draftTaskOf(page)).env.MAX_LENGTH);
+    };
+    for (const [answer, limit] of [
+      ["Cut them off", 512],
+      ["Use a model that reads more", 2_048],
+    ] as const) {
+      await addData(page, `long-${limit}.csv`, long);
+      await panel.getByRole("heading", { name: `long-${limit}.csv` }).waitFor();
+      assert.equal(await lengthLimit(), 2_048, "the default model for a GPU reads all of it");
+      await button(page, /^Fastest, English/).click();
+      await panel.getByRole("figure", { name: "Example" }).getByText("cut off").waitFor();
+      await assertBlocked(page);
+      await looksRight(page, "recipe-long");
+      await button(page, answer).click();
+      assert.equal(await lengthLimit(), limit);
+    }
   }),
 );
 

@@ -116,7 +116,6 @@ it("a default run on the sample outlasts its first backup without a warning, lab
     ]);
     await addData(page, "more.csv", ["text,label", ...more].join("\n"));
     await button(page, RUN).click({ trial: true });
-    await looksRight(page, "recipe-continued");
     await runDraft(page);
     assert.equal(await endOfRun(page), "Done");
     // A new head would guess.
@@ -233,7 +232,7 @@ it("says that a model did not improve, shows a provider's files as text, stores 
     assert.deepEqual([after, env.QUANTIZATION], [address.slice(-66), "q4_k_m"]);
   }));
 
-it("reads a new file as the training did, and lets the user choose its column, sheet and encoding", () =>
+it("reads a new file as the training did, lets the user choose its column, sheet and encoding, and offers more training", () =>
   visit(async (page) => {
     // The run has what a training leaves on a Windows-1252 file without a header, except for the model.
     const written = new Map<string, unknown>();
@@ -242,6 +241,10 @@ it("reads a new file as the training did, and lets the user choose its column, s
       append: (path, text) => void written.set(path, text),
     };
     await checkData({ name: "old.csv", content: new Blob([latin1(ticketLines(30))]) }, options);
+    const config = {
+      architectures: ["BertForSequenceClassification"],
+      id2label: ["Billing", "Repair", "Shipping"],
+    };
     const rows = { trained: 24, heldOut: 6, truncated: 0, skipped: 0 };
     const report = {
       version: 1,
@@ -253,7 +256,9 @@ it("reads a new file as the training did, and lets the user choose its column, s
     await orderRun(page, url, {
       env: { MODEL: "acme/base" },
       script: [
-        "mkdir /output/model && touch /output/model/README.md",
+        "mkdir /output/model && cd /output/model && touch README.md tokenizer.json",
+        "head -c 4000000 /dev/urandom > model.safetensors",
+        `echo '${JSON.stringify(config)}' > config.json`,
         `echo '${JSON.stringify(report)}' > /output/report.json`,
         `echo '${written.get("data/dataset.json")}' > ~/dataset.json`,
       ].join("\n"),
@@ -305,8 +310,21 @@ it("reads a new file as the training did, and lets the user choose its column, s
     await addData(page, "ragged.csv", "id,text\n1,Late\n2,Late, again\n3,Lost\n4,Broken\n5,Loud\n");
     await asks(/1 row cannot be read/);
     await looksRight(page, "predict-bad-rows");
-    await button(dialog, "Leave them without a prediction").click();
+    await button(dialog, "Leave such rows without a prediction").click();
     await showsFirst("Late");
+
+    const id = page.url().slice(-66);
+    await button(dialog, "Close").click();
+    await button(page, "Train it on more data").click();
+    await page.getByText("The training continues the model of small").waitFor();
+    await addData(page, "more.csv", ticketLines(60).replaceAll("Billing", "billing"));
+    await button(page, "Make them one label").click();
+    await page.reload();
+    await button(page, RUN).click({ trial: true });
+    await looksRight(page, "recipe-continued");
+    assert.partialDeepStrictEqual((await draftTaskOf(page)).inputs, [
+      { from: `run://${id}/model`, to: "start-model" },
+    ]);
   }));
 
 it("says that packages are being installed while a setup prints nothing", () =>

@@ -135,7 +135,7 @@ function columnError(
         columns: JSON.stringify(names),
         ...choiceDetails({ columns, sheets: sheets?.map((name) => candidateOf(name, [])) }),
       },
-      hint: msg`Choose the column with ${goal}${onCommandLine(`:\n${lines}`, ".")}`,
+      hint: msg`Choose ${absent ? `the column with ${goal}` : "one"}${onCommandLine(`:\n${lines}`, ".")}`,
     },
   );
 }
