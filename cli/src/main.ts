@@ -48,6 +48,7 @@ export async function runAs(argv: readonly string[], own: Process, more: Partial
   const onHangUp = () => interrupt.abort(new Interrupt());
   let holdsRuns = false;
   const holdRuns = () => {
+    if (holdsRuns) return;
     holdsRuns = true;
     own.on("SIGHUP", onHangUp);
     own.stderr.on("error", () => undefined); // writes fail once the terminal is closed

@@ -1,4 +1,4 @@
-import { isAbandonedOrder, needsSupervisor } from "@dekuper/client/internal/runs";
+import { runsToTakeUp } from "@dekuper/client/internal/runs";
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
 import { useReplacedKeyMarks } from "../account/use-replaced-marks.ts";
@@ -16,8 +16,7 @@ export function Background() {
   // Errors are ignored here, because the pages report problems with the chain themselves.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {
-    for (const run of runs ?? [])
-      if (needsSupervisor(run) && !isAbandonedOrder(run)) supervision?.watchOf(run).follow();
+    for (const run of runsToTakeUp(runs ?? [])) supervision?.watchOf(run).follow();
   }, [runs, supervision]);
   useEffect(() => {
     supervision?.newsListeners.add(setNews);

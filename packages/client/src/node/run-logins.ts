@@ -4,6 +4,7 @@ import type { Hex } from "viem";
 import { Account } from "../run/account.ts";
 import { fullAccountOf } from "../run/account-view.ts";
 import { hasWorkLeft } from "../run/attention.ts";
+import { inOrderOfSubmission } from "../run/line/shape.ts";
 import type { RunRecord } from "../run/record.ts";
 import { RunHandle } from "../run/run-handle.ts";
 import type { RunOptions } from "../run/submission.ts";
@@ -45,9 +46,6 @@ export async function orphansWithoutLogins(dekuper: NodeDekuper): Promise<Hex[]>
   const holders = await Promise.all(open.map((record) => account.host.locks.supervisorOf(record)));
   return open
     .filter((_, at) => holders[at] === undefined)
-    .sort(
-      (one, other) =>
-        one.createdAt - other.createdAt || (one.trial?.number ?? 0) - (other.trial?.number ?? 0),
-    )
+    .sort(inOrderOfSubmission)
     .map(({ id }) => id);
 }

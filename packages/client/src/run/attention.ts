@@ -1,5 +1,6 @@
 /** Tells which runs need a supervisor, a stop or the user's word. */
 
+import { inOrderOfSubmission, shapeOf } from "./line/shape.ts";
 import type { InternalOverview } from "./overview.ts";
 import { isOpenRequest, type RunRecord, stopRequestOf } from "./record.ts";
 
@@ -30,6 +31,23 @@ export function isAbandonedOrder(
   if (record === undefined || record.isClosed || record.wishes.length > 0) return false;
   const triedAt = Math.max(record.createdAt, (record.retries.hire?.againAt ?? 0) * 1000);
   return tasks.length === 0 && supervisor === undefined && nowMs - triedAt > ABANDONED_AFTER_MS;
+}
+
+/** Sorts runs as they wait in their lines. Those without a record come last. */
+const oldestFirst = <Listed extends InternalOverview>(runs: readonly Listed[]): Listed[] =>
+  runs.toSorted(({ record: one }, { record: other }) =>
+    one && other ? inOrderOfSubmission(one, other) : Number(!one) - Number(!other),
+  );
+
+/** Returns the runs to supervise without being asked. One that sleeps in a line shows no work, but the runs before it do. */
+export function runsToTakeUp<Listed extends InternalOverview>(runs: readonly Listed[]): Listed[] {
+  const liveShapes = new Set<string>();
+  return oldestFirst(runs.filter(needsSupervisor)).filter((run) => {
+    const shape = run.record?.terms?.waits ? shapeOf(run.record) : undefined;
+    if (isAbandonedOrder(run)) return shape !== undefined && liveShapes.has(shape);
+    if (shape !== undefined) liveShapes.add(shape);
+    return true;
+  });
 }
 
 /** A run whose controller is gone may look ended here, while the machine that started it searches for a provider. */

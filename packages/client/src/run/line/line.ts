@@ -16,7 +16,7 @@ import type { RunRecord } from "../record.ts";
 import { isAwaitingRun } from "../waiting.ts";
 import { GroupLimit } from "./group-limit.ts";
 import { RecordWatch } from "./record-watch.ts";
-import { onlyWaits, shapeOf } from "./shape.ts";
+import { inOrderOfSubmission, onlyWaits, shapeOf } from "./shape.ts";
 
 /** A node prepares this many orders of one account at a time. */
 export const MAX_HEADS = 4;
@@ -308,8 +308,7 @@ export class WaitingLine {
   }
 }
 
-const inOrder = ({ record: one }: Place, { record: other }: Place): number =>
-  one.createdAt - other.createdAt || (one.trial?.number ?? 0) - (other.trial?.number ?? 0);
+const inOrder = (one: Place, other: Place): number => inOrderOfSubmission(one.record, other.record);
 
 /** The next run may search once this one has found a provider or a place in a queue, because it can then no longer be overtaken. */
 function letsOthersSearch({ record: { isPreparing, pending, retries } }: Place): boolean {

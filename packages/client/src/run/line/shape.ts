@@ -28,3 +28,6 @@ export function shapeOf(record: RunRecord): string {
     [choice, rateCap, terms?.ratePerHour, chosenBudgetOf(record)?.toString()],
   ]);
 }
+
+export const inOrderOfSubmission = (one: RunRecord, other: RunRecord): number =>
+  one.createdAt - other.createdAt || (one.trial?.number ?? 0) - (other.trial?.number ?? 0);

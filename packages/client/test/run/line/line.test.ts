@@ -5,8 +5,10 @@ import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, toHex } from "viem";
 import { storedError } from "../../../src/model/stored-error.ts";
 import type { Account } from "../../../src/run/account.ts";
+import { runsToTakeUp } from "../../../src/run/attention.ts";
 import { lineOf, MAX_AWAKE, type Place } from "../../../src/run/line/line.ts";
 import { onlyWaits } from "../../../src/run/line/shape.ts";
+import type { InternalOverview } from "../../../src/run/overview.ts";
 import { newRecord } from "../../../src/run/phase.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
 import { address, aRun, aSpec } from "../../builders.ts";
@@ -154,6 +156,24 @@ describe("the line of waiting runs", () => {
     await pass(1);
     equal(woken.length, 100);
   });
+});
+
+it("takes up a run that has slept for long only if one before it in its line was at work", () => {
+  const { retries } = BUSY;
+  const lately = { hire: { ...retries?.hire, againAt: Date.now() / 1_000 } };
+  const records = [
+    aWaitingRun(1),
+    { ...aWaitingRun(2), retries: lately },
+    aWaitingRun(3),
+    aWaitingRun(4, { workers: 2 }),
+  ];
+  const listed = records.map(
+    (record) => ({ record, tasks: [], isActive: true }) as unknown as InternalOverview,
+  );
+  deepEqual(
+    runsToTakeUp(listed.toReversed()).map(({ record }) => record?.name),
+    ["job-2", "job-3"],
+  );
 });
 
 describe("a group's limit", () => {
