@@ -27,7 +27,13 @@ export {
 export { isEarlierSaveSuperseded } from "../model/steps.ts";
 export { incompleteResultError, isSuccess, judgeEnd, resultExitCode } from "../model/verdict.ts";
 export { mergeSiteStatuses } from "../model/whole-status.ts";
-export { isAbandonedOrder, isUnattended, mayCostMore, needsSupervisor } from "../run/attention.ts";
+export {
+  isAbandonedOrder,
+  isUnattended,
+  mayCostMore,
+  needsSupervisor,
+  runsToTakeUp,
+} from "../run/attention.ts";
 export type { ExtensionProposal } from "../run/extension.ts";
 export { findRunByNameOrId } from "../run/find-run.ts";
 export { type GroupMember, groupOf, isGroup } from "../run/groups/group.ts";
