@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { GOALS, missed } from "./goals.ts";
+import { RARE_JOB_GOALS } from "./jobs/events.ts";
 import { JOB_FAULTS } from "./jobs/faults.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { BATCH, play, playAll, requireKept } from "./play.ts";
@@ -26,7 +27,9 @@ for (const fault of Object.keys(SWEEP_FAULTS))
   });
 
 it("shared machines lose, mix and repeat no job in 500 histories", async () => {
-  requireKept(await play({ first: 1, last: 500, sharesMachines: true }), false, "jobs");
+  const report = await play({ first: 1, last: 500, sharesMachines: true });
+  requireKept(report, false, "jobs");
+  assert.deepEqual(missed(RARE_JOB_GOALS, [report]), []);
 });
 
 for (const fault of Object.keys(JOB_FAULTS))

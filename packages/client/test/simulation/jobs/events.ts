@@ -12,6 +12,10 @@ export const JOB_EVENTS = {
 
 export const JOB_GOALS: readonly string[] = [
   ...Object.keys(JOB_EVENTS).map((event) => `event ${event}`),
-  ...["third job", "job extends its lease", "job is replaced", "job is moved", "job is stopped"],
+  "third job",
+];
+
+export const RARE_JOB_GOALS: readonly string[] = [
+  ...["job extends its lease", "job is replaced", "job is moved", "job is stopped"],
   ...["crash before the request rerun", "crash after the request rerun"],
 ];
