@@ -162,12 +162,14 @@ describe("dekuper tune", { concurrency: 2 }, () => {
       .filter((_, line) => line === 2 || line > 4);
     const tune = words("tune months.csv --text subject --label team --cpu 1 --epochs 1 --yes");
     user.write({ "months.csv": [header, ...rows.filter((row) => !row.endsWith(";NA"))].join("\n") });
-    await user.run(...tune, "--to", "january");
+    await user.run(...tune, "--to", "january", "--never", market.provider(0).operator.address);
     rmSync(join(user.project, "january"), { recursive: true });
     user.write({ "months.csv": [header, ...rows].join("\n") });
     const run = user.start(...tune, ...words("--model months --to february"));
     await run.output();
     t.diagnostic(await run.said());
+    const { leases } = await user.json<{ leases: { node: string }[] }>("show", "months");
+    assert.equal(leases[0]?.node, market.provider(1).operator.address, "it inherits --never");
     const { before, after } = reportOf("february").scores;
     assert.ok(before.accuracy > 0.55 && before.accuracy < 0.7, "it knows two of the three labels");
     assert.ok(after.accuracy > 0.8);

@@ -23,6 +23,7 @@ export async function taskOptionsOf(
     | "again"
     | "isNameChosen"
     | "choice"
+    | "derivedFrom"
     | "trust"
     | "confirmStrangers"
     | keyof ManagedFlags
@@ -41,6 +42,7 @@ export async function taskOptionsOf(
     ...findingOptionsOf(context),
     access: accessOptionsFor(context, task, typed, isLaunch),
     again: task.recorded,
+    derivedFrom: task.derivedFrom,
     isNameChosen: typed.name !== undefined,
     managed: isManaged(options),
     trust: checkedTrustOption(options.trust),

@@ -16,6 +16,7 @@ import {
   type TaskFile,
   withDuration,
 } from "@dekuper/protocol";
+import type { Hex } from "viem";
 import { parseFlagValue } from "../base/arguments.ts";
 import type { CommandContext } from "../context/context.ts";
 import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
@@ -54,6 +55,8 @@ export interface ResolvedTask {
   readonly file?: TaskFile;
   /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
   readonly inference?: { readonly root: string };
+  /** The id of a run whose result is among the task's local files. */
+  readonly derivedFrom?: Hex | undefined;
   /** The job array of a Slurm script. */
   readonly array?: JobArray | undefined;
   /** The lines of `--commands`. */

@@ -47,6 +47,8 @@ export interface RunOptions extends ConfirmCallbacks, ControllerSettings, Findin
    * waits unbilled, and is ordered only after a success.
    */
   readonly after?: string | undefined;
+  /** @internal The id of a run whose result is among the uploaded files. The task inherits its restrictions on providers. */
+  readonly derivedFrom?: Hex | undefined;
   /** For a sweep, launches the trials that have succeeded again, instead of keeping them. */
   readonly rerun?: boolean | undefined;
   /** For a sweep, keeps the trials that have succeeded even if the code has changed since, and launches only the others. */

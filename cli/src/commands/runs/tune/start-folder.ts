@@ -13,6 +13,7 @@ import {
   type StartModel,
   startModelOf,
 } from "@dekuper/tune/recipes";
+import type { Hex } from "viem";
 import type { CommandContext } from "../../../context/context.ts";
 import { findRun, runNameOrId, shortRunId } from "../../../runs/find-run.ts";
 import { Reporter } from "../../../runs/reporter.ts";
@@ -22,6 +23,8 @@ import { readResultText } from "../tuned/result.ts";
 export interface StartFolder extends StartModel {
   /** The value of `--model` that means the same model after another run has taken its name. */
   readonly address: string;
+  /** The id of the record of the run that trained it, if `--model` named that run. */
+  readonly runId?: Hex | undefined;
   /** Copies the model's files into a task's folder. */
   stage(taskFolder: string): Promise<void>;
 }
@@ -106,5 +109,6 @@ export async function findStartFolder(context: CommandContext, text = ""): Promi
   const name = runNameOrId(run);
   const folder = modelIn(await resultOf(context, run));
   if (folder === undefined) throw missing(`The result of ${name} has no model in ${RECIPE_RESULT.model}.`);
-  return openFolder(context, folder, { name, address: `run://${shortRunId(run)}` });
+  const start = await openFolder(context, folder, { name, address: `run://${shortRunId(run)}` });
+  return { ...start, runId: run.local?.id ?? run.taskId };
 }

@@ -103,6 +103,7 @@ async function launch(
     path: taskPath,
     file: { ...task, inputs },
     nodes,
+    derivedFrom: pinned.start?.runId,
     again: formatTuneCommand(path, { ...flags, ...nodes }, context.env),
     recorded: formatTuneCommand(path, { ...flags, ...nodes, env: variableNamesOf(flags) }, context.env),
   };

@@ -49,17 +49,21 @@ export function inheritedProviderChoice(
   });
 }
 
-/** Returns a submission whose task is restricted like the runs of its `after` and its `run://` inputs. */
+/** Returns a submission whose task is restricted like the runs of its `after`, its `run://` inputs and `derivedFrom`. */
 export function withInheritedRestrictions(
   account: Account,
   submission: Submission,
-  { resume }: Pick<RunOptions, "resume">,
+  { resume, derivedFrom }: Pick<RunOptions, "resume" | "derivedFrom">,
 ): Submission {
   return {
     ...submission,
     load: async (access, salt) => {
       const task = await submission.load(access, salt);
-      const ids = [...inheritedIdsOf(task.spec), ...runInputIdsOf(task)];
+      const ids = [
+        ...inheritedIdsOf(task.spec),
+        ...runInputIdsOf(task),
+        ...(derivedFrom ? [derivedFrom] : []),
+      ];
       if (ids.length === 0) return task;
       const records = await loadSelectedRecords(account.host.store, false, (heads) =>
         heads.filter(({ id, orders }) => ids.some((one) => one === id || orders?.includes(one))),
