@@ -12,6 +12,7 @@ export const approveCommand: CommandDefinition = {
     ["--unattended", "approve without a question, in a script that runs only code that you have reviewed"],
     ["--env <name=value>", "set a variable that the task needs, as for a run", REPEATABLE_OPTION],
     ["--slurm", "read the script as sbatch would"],
+    ["--commands <file>", "read a list of commands, as for a run"],
   ],
   more: "What you type is granted. What a project's files ask for, such as other folders, your variables and your logins, needs one approval. A run on a terminal asks for it. An unattended run is refused without it. --yes approves nothing.",
   load: async () => (await import("./approve.ts")).approve,

@@ -27,7 +27,7 @@ export const approve: Handler<Flags> = async (context, args, flags) => {
     throw new DekuperError("USAGE", "--list goes with neither --revoke nor a task.");
   if (flags.list) return list(context);
   if (flags.revoke) return revoke(context, named || ".");
-  if (named !== "") return add(context, args, flags);
+  if (named !== "" || flags.commands !== undefined) return add(context, args, flags);
   throw new DekuperError("USAGE", "Name the task whose access you want to approve.", {
     hint: "Give a task file, a script or a command after --, as for `dekuper run`. --list shows your approvals.",
   });
@@ -59,7 +59,12 @@ async function add(context: CommandContext, args: readonly string[], flags: Flag
   const before = countApproved();
   const { dekuper } = await context.session();
   await dekuper
-    .plan(wanted.path, { ...options, access: { ...options.access, confirmAccess }, signal: context.signal })
+    .plan(wanted.path, {
+      ...options,
+      sweep: wanted.commands && { commands: wanted.commands },
+      access: { ...options.access, confirmAccess },
+      signal: context.signal,
+    })
     .catch((error: unknown) => {
       // The task may need a login or a run that does not exist yet. A refusal or a failed write stores nothing.
       if (!isDekuperError(error) || error.code === "NOT_ALLOWED" || countApproved() === before) throw error;

@@ -93,7 +93,9 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
             group
               ? formatGroupState(out, group)
               : formatRunState(out, run, unfetchedById.get(run.id)?.endKind),
-            formatSeconds(group ? Math.max(0, endedAt - startedAt) : runSecondsOf(run, now)),
+            formatSeconds(
+              group ? Math.max(0, endedAt - (group.startedAt ?? endedAt)) : runSecondsOf(run, now),
+            ),
             ...(hasLimits ? [group ? "-" : leftOf(run)] : []),
             formatMoney(cost, token),
             formatSeconds(Math.max(0, now - startedAt)).replace(/ .*/, ""),

@@ -71,7 +71,9 @@ export class InputsComparer {
   ): Promise<boolean> {
     const { files, ownPaths, listing } = await this.#userFilesOf(inputs);
     const { digests = [], isComplete } = recorded.files ?? {};
-    const isListedAlike = listing !== "" && listing === parseTrialCode(run.record.trial.code).listing;
+    // Sizes and times can miss an edit, so they count only if our own files explain why the digest differs.
+    const isListedAlike =
+      ownPaths.size > 0 && listing !== "" && listing === parseTrialCode(run.record.trial.code).listing;
     // A record has digests for only part of a large project, and does not say where links point.
     const isCovered =
       isComplete &&
