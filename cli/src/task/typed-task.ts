@@ -59,7 +59,7 @@ export async function taskFromCommandLine(
     };
   const named = words.length === 1 && words[0] === "" ? [] : words;
   if (named.length === 0 && given.commands === undefined)
-    throw new DekuperError("USAGE", "Name a script, a task file, or a command after --.", {
+    throw new DekuperError("USAGE", "Missing command, script or task file.", {
       hint: "For example: dekuper run train.py",
     });
   const find = given.commands === undefined ? findTask : await findListedTask(context, given.commands);
