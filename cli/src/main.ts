@@ -105,9 +105,6 @@ async function usageError(error: CommanderError, runtime: Runtime): Promise<Deku
   const { usageHintFor } = await import("./program/corrected-line.ts");
   const text = error.message
     .replace(/^error: /, "")
-    .replace("required argument 'file'", (missing) =>
-      /^(run|plan)$/.test(runtime.args?.[0] ?? "") ? "command, script or task file" : missing,
-    )
     .replace(/\.?\n\((.*)\)$/, ". $1")
     .replace(/[^.?]$/, "$&.");
   return new DekuperError(
