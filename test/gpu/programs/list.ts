@@ -5,7 +5,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { checkData } from "@dekuper/tune/data";
+import { aTaskSpec } from "../../../oracle/test/task-spec.ts";
+import { writeFiles } from "../../../packages/protocol/test/scratch.ts";
+import { checkData } from "../../../packages/tune/src/entries/data.ts";
 import {
   exportTaskOf,
   parametersOf,
@@ -16,9 +18,7 @@ import {
   recipeTaskOf,
   type TunedRun,
   writePredictionRows,
-} from "@dekuper/tune/recipes";
-import { aTaskSpec } from "../../../oracle/test/task-spec.ts";
-import { writeFiles } from "../../../packages/protocol/test/scratch.ts";
+} from "../../../packages/tune/src/entries/recipes.ts";
 import { folder, jsonl, times } from "../../../packages/tune/test/dataset/checked.ts";
 import { root } from "../../lib/run-suite.ts";
 
