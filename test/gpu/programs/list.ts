@@ -233,7 +233,7 @@ export async function writePrograms(
     const task = {
       name,
       template: "pytorch",
-      setup: `dekuper-install -r ${name}.txt\n. dekuper-activate`,
+      setup: `dekuper-install -r ${name}.txt${wheels ? " --no-index" : ""}\n. dekuper-activate`,
       command: `python3 run.py ${name}.json`,
       inputs: [
         "run.py",
