@@ -100,6 +100,7 @@ export const marketSuites: readonly Suite[] = [
     {
       after: { needs: isolatedLightPods },
       jobs: { needs: isolatedLightPods },
+      "shared-gpu": { needs: isolatedLightPods },
       "light-market": { needs: lightPods },
       pace: { needs: lightPods },
       receipts: { needs: lightPods },

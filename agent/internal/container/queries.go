@@ -31,6 +31,7 @@ const (
 	queryKilledSaving     = "cut"
 	queryHurry            = "hurry"
 	queryWriteCounters    = "written"
+	queryGPUIDs           = "gpus"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -49,6 +50,13 @@ func (c *Container) MeasureDiskUsage() (use stats.DiskUsage, err error) {
 func (c *Container) SharedMemoryUse() (use incidents.SharedMemoryUse) {
 	_ = c.query(querySharedMemory, queryTimeout, &use) // A container that has ended cannot say.
 	return use
+}
+
+// GPUIDs returns the value by which the container runtime was told to add the container's GPUs. Only the
+// kubelet and the runtime can have set it, as long as no program of the image has run.
+func (c *Container) GPUIDs() (ids string) {
+	_ = c.query(queryGPUIDs, queryTimeout, &ids) // Without an answer, the GPU is not shared.
+	return ids
 }
 
 // ClearCaches deletes the download caches that would outlive the run.
@@ -124,6 +132,8 @@ func (f *first) answer(c command) {
 		}
 	case queryWriteCounters:
 		answer = countAllWrites()
+	case queryGPUIDs:
+		answer = os.Getenv("NVIDIA_VISIBLE_DEVICES")
 	case queryClean:
 		answer = f.clean()
 	case queryKillAll:

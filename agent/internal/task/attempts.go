@@ -111,6 +111,7 @@ func NewAttempts(root paths.Root, main *container.Container, mask *Mask, log *Lo
 	go func() {
 		select {
 		case <-main.Ready:
+			a.identifyGPUs()
 			if a.awaitPolicy() {
 				a.becomeReady()
 			}
@@ -214,7 +215,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		limit = time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
 		a.limit, a.warning = limit, warning
 		a.order, a.command, a.told, a.over = order, command, "", over
-		*state = State{Phase: Running, Ready: state.Ready, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
+		*state = State{Phase: Running, Ready: state.Ready, GPUIDs: state.GPUIDs, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
 	if order.StorageBytes > 0 {
 		go a.watchStorage(order, over)

@@ -31,6 +31,16 @@ const (
 	maxCheckOutputBytes = 16 << 10
 )
 
+// identifyGPUs records which GPUs the container has. The daemon may give the same to another pod, so this must
+// come before any program of the image, which could name somebody else's.
+func (a *Attempts) identifyGPUs() {
+	if os.Getenv(gpuCountVariable) == "" {
+		return
+	}
+	ids := a.container.GPUIDs()
+	a.change(func(state *State) { state.GPUIDs = ids })
+}
+
 // becomeReady waits until the container has all the ordered GPUs and they are idle. It then reports the
 // worker as ready.
 func (a *Attempts) becomeReady() {

@@ -44,6 +44,8 @@ type State struct {
 	// GPUs and Architecture are what the container was found to have. They are reported until the first attempt.
 	GPUs         []stats.Device `json:"gpus,omitempty"`
 	Architecture string         `json:"architecture,omitempty"`
+	// GPUIDs names the GPUs that the kubelet has given the container.
+	GPUIDs string `json:"gpuIds,omitempty"`
 	// AwaitsPolicy is true until the daemon confirms that the pod's network policy is in force. Nothing runs meanwhile.
 	AwaitsPolicy bool `json:"awaitsPolicy,omitempty"`
 }

@@ -20,6 +20,7 @@ export interface SettingFlags
   extends Readonly<
     Partial<Record<(typeof RESOURCE_FLAGS | typeof TASK_FIELD_FLAGS)[number], string | undefined>>
   > {
+  readonly perGpu?: string | undefined;
   /** Hosts to add to the task's egress allowlist, `network`. */
   readonly allowHost?: readonly string[] | undefined;
   /** Paths to add to the task's `inputs`, relative to the working directory. */
@@ -34,6 +35,7 @@ export function settingFlagsToArgs(flags: SettingFlags): string[] {
       const value = flags[name];
       return value === undefined ? [] : [`--${name}`, shellQuote(value)];
     }),
+    ...(flags.perGpu === undefined ? [] : ["--per-gpu", shellQuote(flags.perGpu)]),
     ...(flags.allowHost ?? []).flatMap((host) => ["--allow-host", shellQuote(host)]),
     ...(flags.input ?? []).flatMap((path) => ["--input", shellQuote(path)]),
     ...(flags.excludeOutput ?? []).flatMap((pattern) => ["--exclude-output", shellQuote(pattern)]),
@@ -69,6 +71,9 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
   const changed: TaskFile = {
     ...file,
     ...given(TASK_FIELD_FLAGS, shape),
+    ...(flags.perGpu !== undefined && {
+      perGpu: parseFlagWithSchema("per-gpu", Number(flags.perGpu), shape.perGpu, flags.perGpu),
+    }),
     resources: {
       ...(isWithout ? withoutGpus : file.resources),
       ...given(RESOURCE_FLAGS, shape.resources.shape),

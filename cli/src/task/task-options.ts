@@ -78,6 +78,7 @@ export const taskOptions = [
   }),
   "Machine:",
   ["--workers <count>", "number of machines that run the command together"],
+  ["--per-gpu <count>", "run up to this many of your jobs on one GPU"],
   [
     "--keep <time>",
     "keep the machine this long after the end, such as 15m; the project's next run starts there",

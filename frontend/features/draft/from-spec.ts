@@ -45,6 +45,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     network,
     workers: formatRangeField(spec.workers, spec.minWorkers),
     providers: spec.providers && formatRangeField(spec.providers, spec.minProviders),
+    perGpu: spec.perGpu,
     resources: {
       gpu: formatGpuField({ count: gpus, model: gpuModel }),
       cpu: vCpus,

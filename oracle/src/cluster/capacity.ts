@@ -60,6 +60,11 @@ export async function readCapacity(
     ...capacityWithout([]),
     unsold: () => findUnsoldHardware(all, options),
     freeWithout: (leases) => capacityWithout(leases).free,
+    freeOn: (name) =>
+      capacityWithout(
+        [],
+        nodes.filter(({ metadata }) => metadata?.name === name),
+      ).free,
     unallocatedGpusOn: (name) => {
       const node = nodes.find((one) => one.metadata?.name === name || machineHostnameOf(one) === name);
       if (node === undefined) return [];

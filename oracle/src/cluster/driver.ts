@@ -24,6 +24,7 @@ import type { Address, Hex } from "viem";
 import type { FreezeRequest, ThawRequest, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
 import type { ClusterMachine } from "./pools.ts";
+import type { SharedGpu } from "./shared-gpu.ts";
 import type { UnsoldHardware } from "./unsold-hardware.ts";
 
 export type {
@@ -42,6 +43,8 @@ export interface LeasePodsRequest extends LeaseRef {
   readonly pools?: readonly string[] | undefined;
   /** The hostname of the machine to which a test's pods are pinned. */
   readonly host?: string | undefined;
+  /** Another lease's GPU, which the pod gets although its envelope requests none. */
+  readonly sharedGpu?: SharedGpu | undefined;
   /** Whether the owner's pods may preempt these. Default: the driver's `ownerFirst`. */
   readonly isInterruptible?: boolean | undefined;
   /** Registry credentials for a private image. They are known only after the consumer has ordered. */
@@ -248,6 +251,8 @@ export interface ClusterCapacity {
   readonly unsold?: () => readonly UnsoldHardware[];
   /** @internal Returns what would be free if these leases had ended too. */
   readonly freeWithout?: (leases: readonly LeaseRef[]) => readonly ClusterMachine[];
+  /** @internal Returns what is free on the Kubernetes node of this name. */
+  readonly freeOn?: (machine: string) => readonly ClusterMachine[];
   /** @internal Returns the GPUs that no pod has on a machine, tested or not. It takes the machine's name or hostname. */
   readonly unallocatedGpusOn?: (machine: string) => readonly UnallocatedGpus[];
 }

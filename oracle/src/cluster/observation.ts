@@ -30,6 +30,10 @@ export interface WorkerObservation {
   readonly isEvicted?: boolean;
   /** @internal The name of the pod's Kubernetes node. */
   readonly machine?: string;
+  /** @internal The id of the worker's only GPU, as its agent reports it. */
+  readonly gpuId?: string;
+  /** @internal Set if the pod was created with another pod's GPU. */
+  readonly sharedGpuId?: string;
   readonly podName?: string;
   readonly podUid?: string;
   /** Exit code of the command's last attempt, 0 to 255. After a signal, 128 plus its number. */

@@ -7,6 +7,7 @@ import type { ClusterDriver } from "../cluster/driver.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import type { Downloads } from "../storage/downloads/downloads.ts";
 import type { LeaseJournal } from "../storage/journal/leases.ts";
+import type { GpuGuests } from "./gpu-guests.ts";
 import type { LeaseVolumes } from "./lease-volumes.ts";
 import type { LogCapture } from "./log-capture.ts";
 import type { MachineHolds } from "./machine-holds.ts";
@@ -24,6 +25,7 @@ export interface LeaseActionDeps {
   readonly journal: LeaseJournal;
   readonly blobs: BlobStore;
   readonly holds: Pick<MachineHolds, "isWanted" | "announceResult" | "forget">;
+  readonly guests: Pick<GpuGuests, "mayStart" | "displaceHost" | "judgeEnd">;
   readonly logs: LogCapture;
   readonly taskData: TaskDataStore;
   readonly downloads: Pick<Downloads, "of" | "placed">;

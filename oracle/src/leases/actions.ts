@@ -13,6 +13,7 @@ import {
   needsToken,
   refusalWords,
   resultDigest,
+  standbySecondsOf,
 } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { sanitizeText } from "../base/log.ts";
@@ -92,8 +93,10 @@ export class LeaseActions {
         return journal.recordFallback(record, this.now());
       case "seal":
         await this.interruptSupersededCopies(context, signal);
-        if (context.seen !== undefined)
-          await storeAndSignResult(record, context.seen, this.deps, limit, () => this.podsWait(context));
+        if (context.seen !== undefined) {
+          const judged = await this.deps.guests.judgeEnd(record, context.seen, signal);
+          await storeAndSignResult(judged, context.seen, this.deps, limit, () => this.podsWait(context));
+        }
         return this.deps.holds.announceResult(record);
       case "unkeep":
         return journal.recordRelease(record);
@@ -126,6 +129,7 @@ export class LeaseActions {
       envelope,
       pools,
       isInterruptible = false,
+      sharedGpu,
       key,
       hiredAt = 0,
       restartedAt = 0,
@@ -133,7 +137,10 @@ export class LeaseActions {
     if (envelope.isPrivate && key === undefined) return; // the registry login cannot be decrypted without the key
     const { login } = envelope.isPrivate && key ? await this.deps.taskData.spec(record, key) : {};
     try {
-      await this.deps.driver.prepare({ taskId, index, envelope, pools, isInterruptible, login }, signal);
+      await this.deps.driver.prepare(
+        { taskId, index, envelope, pools, isInterruptible, sharedGpu, login },
+        signal,
+      );
     } catch (error) {
       const isLate = this.now() >= Math.max(hiredAt, restartedAt) + POD_REFUSAL_TIMEOUT_SECONDS;
       if (!isDekuperError(error, "CLUSTER_REFUSED") || !isLate) throw error;
@@ -204,7 +211,8 @@ export class LeaseActions {
         await driver.run(record, run, parts, limit.signal);
       } catch (error) {
         // The planner then creates new pods.
-        if (isDekuperError(error) && error.details.isSpoiled) return driver.tearDown(record, limit.signal);
+        if (isDekuperError(error) && error.details.isSpoiled)
+          return this.deps.guests.displaceHost(record) ? undefined : driver.tearDown(record, limit.signal);
         if (!isBadTaskDataError(error)) throw error;
         const left = { reason: "data-unusable", has: sanitizeText(error.message) };
         return journal.recordLeft(record, left);
@@ -224,7 +232,7 @@ export class LeaseActions {
     const order = {
       duration: round
         ? record.order.duration + round.extendedBefore
-        : envelope.duration + (envelope.keep ?? 0),
+        : envelope.duration + standbySecondsOf(envelope),
       extendedSeconds,
       mostSeconds: this.secondsLeft(record, terms),
     };
@@ -235,7 +243,7 @@ export class LeaseActions {
   private podsWait({ record, terms, seen }: LeaseContext): PodsWait | undefined {
     if (terms === undefined || seen?.stage !== "ended") return undefined;
     const facts = {
-      isWanted: this.deps.holds.isWanted(record),
+      isWanted: this.deps.holds.isWanted(record) && this.deps.guests.mayStart(record),
       secondsLeft: this.secondsLeft(record, terms),
     };
     return planPodsWait(record, facts, this.now());

@@ -90,7 +90,9 @@ export class ExtensionSigner {
       pools,
     );
     if (choice === undefined) return { reason: "not-for-sale" };
-    if (choice.rate * BigInt(envelope.workers) > terms.ratePerHour) return { reason: "price-risen" };
+    // A guest ends with its host, whose price is the one that counts.
+    if (!record.sharedGpu && choice.rate * BigInt(envelope.workers) > terms.ratePerHour)
+      return { reason: "price-risen" };
     if (!(await this.deps.runQueue.mayExtend(record, terms.endsAt, endsAt))) return { reason: "reserved" };
     const end = endsAt - handOverSeconds(record.envelope);
     return (

@@ -11,10 +11,12 @@ import {
 } from "@dekuper/protocol";
 import type { ChainReader } from "../chain/reader.ts";
 import type { Health } from "../offers/availability/health.ts";
+import { reservedBy } from "../offers/plan/guests.ts";
 import type { QueueService } from "../offers/queue/queue-service.ts";
 import type { Caller, RequestHandlers } from "../peers/peer.ts";
 import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
 import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
+import type { GpuGuests } from "./gpu-guests.ts";
 import type { LogCapture } from "./log-capture.ts";
 import type { MachineHolds } from "./machine-holds.ts";
 import { leaseEndMarginSeconds } from "./plan/run.ts";
@@ -27,6 +29,7 @@ export interface RerunServiceDeps extends Pick<RunServiceDeps, "termsOf" | "hurr
   readonly taskData: Pick<TaskDataStore, "spec" | "keep" | "putSpec">;
   readonly logs: Pick<LogCapture, "clear" | "forget">;
   readonly holds: Pick<MachineHolds, "note">;
+  readonly guests: Pick<GpuGuests, "mayStart">;
   readonly runQueue: Pick<QueueService, "mayContinue">;
   readonly allocator: Pick<DiskAllocator, "requireSpare">;
   readonly reader: Pick<ChainReader, "now">;
@@ -104,7 +107,7 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
     const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
     if (difference !== undefined) return { reason: "other-pods", has: difference };
-    const envelope = envelopeOf(spec);
+    const envelope = reservedBy(record, envelopeOf(spec));
     const objection = job === undefined ? undefined : await this.objectionToJob(record, envelope);
     if (objection !== undefined) return objection;
     await taskData.keep({ ...record, job }, key);
@@ -120,6 +123,7 @@ export class RerunService implements Pick<RequestHandlers, "rerun"> {
     }
     const now = journal.find(record);
     if (now === undefined || !isKept(now)) return { reason: "not-kept" };
+    if (!this.deps.guests.mayStart({ ...now, envelope })) return { reason: "not-kept" };
     const setup = request.setsUp || spec.setup !== kept.setup ? number : (record.round?.setup ?? 1);
     const extendedBefore = terms?.extendedSeconds ?? 0;
     const round = {

@@ -151,6 +151,9 @@ export class RunService
     const record = (lease.job === undefined && journal.find(lease)) || named;
     if (record.keepsUntil !== undefined) journal.recordRelease(record);
     else if (!record.isClosed && record.result === undefined) journal.recordStop(record, "consumer", why);
+    // A request without a reason only releases a held machine. One with a reason also ends the billing for guests.
+    const hasGuests = this.deps.moreOf?.(record).guests !== undefined;
+    if (why !== undefined && hasGuests && !record.isFollowed) journal.recordGuestsDismissed(record);
     this.deps.hurry();
     return this.status({ ...lease, job: lease.job ?? record.job }, caller);
   }
@@ -217,7 +220,7 @@ export class RunService
     const leave = (reason: string, has: string) => journal.recordLeft(record, { reason, has });
     try {
       const spec = await taskData.spec(record, secrets);
-      const difference = findSpecMismatch(spec, envelope);
+      const difference = findSpecMismatch(spec, envelope, record);
       if (difference !== undefined) return leave("spec-differs", difference);
       await taskData.keep(record, secrets);
       if (spec.providers !== undefined) journal.recordMembers(record, siteOf(spec, index), members);

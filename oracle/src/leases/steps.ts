@@ -23,6 +23,7 @@ import type { Ledger } from "../storage/sales/ledger.ts";
 import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
+import type { GpuGuests } from "./gpu-guests.ts";
 import type { IdleWatch } from "./idle-watch.ts";
 import type { KeyWaits } from "./key-waits.ts";
 import type { LeaseVolumes } from "./lease-volumes.ts";
@@ -48,6 +49,7 @@ export interface LeaseReconcilerDeps {
   readonly actions: LeaseActions;
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
+  readonly guests: Pick<GpuGuests, "review" | "factsOf" | "forget">;
   readonly keyWaits: Pick<KeyWaits, "silentFor" | "forget">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly usage: Pick<UsageMeter, "consider" | "forget" | "settled">;
@@ -94,7 +96,7 @@ export class LeaseReconciler {
     for (const lease of leases) {
       const met = this.meet(lease, this.deps.chain.of(lease));
       if (!met.steps.has("hired")) continue;
-      const record = this.reclaim(met);
+      const record = this.deps.guests.review(this.reclaim(met));
       const { links, cluster, chain, idle } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
       idle.consider(record, cluster.find(record), signal);
@@ -218,6 +220,7 @@ export class LeaseReconciler {
       logs.forget(record);
       this.deps.progress.forget(record);
       this.deps.keyWaits.forget(record);
+      this.deps.guests.forget(record);
       this.deps.times.forget(record);
       this.deps.usage.forget(record);
       links?.forget(record);
@@ -246,6 +249,7 @@ export class LeaseReconciler {
         consumerSilentFor: this.deps.keyWaits.silentFor(record),
         copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),
+        ...this.deps.guests.factsOf(record),
         isClaiming: queue.isPending({ name: "claim", args }),
         isCompleting: queue.isPending({ name: "complete", args }),
       },

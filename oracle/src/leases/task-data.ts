@@ -13,6 +13,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
+import { reservedBy } from "../offers/plan/guests.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { type ConsumerLease, inputPinPrefix, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";
 import type { FollowUpRun, LeaseRecord, LeaseSecrets } from "../storage/journal/leases.ts";
@@ -101,8 +102,12 @@ export function taskKeyFromSecrets({ seed, salt }: LeaseSecrets): TaskKey {
  * Returns the first field in which a decrypted spec differs from its envelope (its plaintext header), or undefined if they
  * match.
  */
-export function findSpecMismatch(spec: TaskSpec, envelope: Envelope): string | undefined {
-  const actual = envelopeOf(spec);
+export function findSpecMismatch(
+  spec: TaskSpec,
+  envelope: Envelope,
+  lease: Pick<LeaseRecord, "sharedGpu"> = {},
+): string | undefined {
+  const actual = reservedBy(lease, envelopeOf(spec));
   const text = (value: unknown) => Buffer.from(canonicalJson(value ?? null)).toString();
   return (Object.keys(actual) as (keyof Envelope)[]).find((key) => text(actual[key]) !== text(envelope[key]));
 }

@@ -25,6 +25,7 @@ export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "fr
   /** The names of the leases that were ordered when the cluster was read. */
   readonly ordered?: ReadonlySet<string>;
   readonly expiries?: readonly LeaseExpiry[];
+  readonly freeOn?: ClusterCapacity["freeOn"];
 };
 
 /** How long to cache the cluster's capacity, in milliseconds. */
@@ -66,6 +67,7 @@ export class Capacity {
       free,
       hasSimulatedGpus = false,
       freeWithout,
+      freeOn,
     } = await this.look(
       [...live.filter((lease) => !isLeaseOrdered(lease)), ...(this.deps.probes?.() ?? [])],
       owed,
@@ -79,6 +81,7 @@ export class Capacity {
       machines,
       free,
       owed,
+      ...(freeOn && { freeOn }),
       ordered: new Set(ordered.map(leaseName)),
       expiries: this.expiries(ordered, freeWithout),
     };

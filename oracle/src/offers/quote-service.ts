@@ -5,6 +5,7 @@
  * and gas again, because they can change in between. At a node with a queue, each also checks that it is the task's turn.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import {
   type AnswerOf,
   costOf,
@@ -37,12 +38,14 @@ import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
 import type { Accounts } from "./accounts.ts";
 import type { GasWatch } from "./availability/gas-watch.ts";
 import type { Capacity, SellableCapacity } from "./capacity.ts";
+import type { GpuHosts, GpuPlace } from "./gpu-hosts.ts";
 import type { HostCheck } from "./host-check.ts";
 import type { ImageChecker } from "./images.ts";
 import { ClusterOutageTolerance } from "./patience.ts";
 import { type ControllerSlots, getsControllerSlot } from "./plan/controller-slots.ts";
 import type { ResourceDemand } from "./plan/demand.ts";
 import { expectedCapacityAt } from "./plan/expected-capacity.ts";
+import { reservedBy } from "./plan/guests.ts";
 import { placementOptionsFor } from "./plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "./plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "./plan/turns.ts";
@@ -68,8 +71,18 @@ export interface QuoteServiceDeps {
   readonly queue?: Omit<QueueService, "queue" | "shares" | "mayExtend">;
   readonly pods: Pick<
     WaitingPods,
-    "waiting" | "ask" | "lastAsked" | "dismiss" | "isDismissed" | "standingOf" | "look" | "hasGiven"
+    | "waiting"
+    | "ask"
+    | "lastAsked"
+    | "dismiss"
+    | "isDismissed"
+    | "standingOf"
+    | "look"
+    | "hasGiven"
+    | "discard"
+    | "hasPods"
   >;
+  readonly gpuHosts?: Pick<GpuHosts, "placeFor" | "hasLostPlace">;
   /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
   readonly settings: () => Pick<OfferContext, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
     readonly consumers?: readonly Address[] | undefined;
@@ -91,7 +104,10 @@ type PrepareProgress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, 
 type RequestedLease = Parameters<LeaseJournal["prepare"]>[0];
 
 type OfferDecision =
-  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly allocator: OfferContext & SellableCapacity })
+  | (Exclude<Offer, { readonly refused: Refusal }> & {
+      readonly allocator: OfferContext & SellableCapacity;
+      readonly place?: GpuPlace | undefined;
+    })
   | { readonly refused: Refusal };
 
 const NOT_INTERRUPTIBLE: Refusal = { reason: "interruptible", has: "its owner may preempt runs" };
@@ -107,17 +123,17 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     this.deps = deps;
   }
 
-  /** Makes an offer. It does not query the image's registry, or anonymous callers could make the node send requests to others. */
-  async offer({
-    envelope,
-    volumes,
-    hosts,
-    acceptsInterruption,
-    ticket,
-  }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+  /**
+   * Makes an offer. It does not query the image's registry, or anonymous callers could make the node send requests to others.
+   * A caller that has signed in may get a place on one of its GPUs. The price is still that of a whole one, in case the place goes.
+   */
+  async offer(
+    { envelope, volumes, hosts, acceptsInterruption, ticket }: RequestOf<"offer">,
+    caller?: Caller,
+  ): Promise<AnswerOf<"offer">> {
     const { interruptible } = this.deps.settings();
     if (interruptible && !acceptsInterruption) return this.refuse(NOT_INTERRUPTIBLE);
-    const judged = await this.judge(envelope, { ticket });
+    const judged = await this.judge(envelope, { ticket, signedInAs: caller?.consumer });
     if ("refused" in judged) {
       const isOfDisk = /^disk(-reserved)?$/.test(judged.refused.reason);
       return { ...this.refuse(judged.refused), ...(isOfDisk && (await this.spareStorage(envelope))) };
@@ -136,6 +152,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       ...(interruptible && { interruptible }),
       ...(copyBytesPerSecond && { copyBytesPerSecond }),
       ...(this.deps.queue?.isOn && { hasQueue: true }),
+      ...(judged.place && { sharesGpu: true }),
       ...(unreachable && { unreachable }),
       ...(volumes && this.deps.volumes.offerFor(volumes)),
       ...(await this.spareStorage({ ...envelope, workers })),
@@ -151,6 +168,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       settings().interruptible && !request.acceptsInterruption
         ? { refused: NOT_INTERRUPTIBLE }
         : await this.judge(request.envelope, { consumer, skipsQueue: true });
+    if (!("refused" in judged) && judged.place) return { position: 1, isTurn: true };
     if (!("refused" in judged) || judged.refused.reason === "busy") return queue.wait(request, consumer);
     await queue.leave({ ticket: request.ticket, keepsPlace: isPassing(judged.refused) }, caller);
     return judged;
@@ -187,16 +205,33 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
     const isInterruptible = this.deps.settings().interruptible !== undefined;
     if ((isInterruptible || known?.isInterruptible) && !request.acceptsInterruption)
       return this.refuse(NOT_INTERRUPTIBLE);
+    if (known !== undefined && this.deps.gpuHosts?.hasLostPlace(known)) {
+      pods.discard(known);
+      return this.prepareLease(lease, consumer, request);
+    }
     const judged = await this.judge(withAllWorkersRequired(envelope), { consumer, ticket, lease }, known);
     if ("refused" in judged) return this.refuse(judged.refused);
-    const { ratePerHour, pools, allocator } = judged;
-    const wanted = { ...lease, consumer, order, envelope, pools, isInterruptible };
+    const { pools, allocator, place } = judged;
+    const { sharedGpu, ratePerHour = judged.ratePerHour } = place?.guest ?? {};
+    const wanted = {
+      ...lease,
+      consumer,
+      order,
+      envelope: reservedBy({ sharedGpu }, envelope),
+      pools,
+      isInterruptible,
+      sharedGpu,
+    };
+    // A guest takes nothing that the queue hands out.
+    if (place && ticket) await this.deps.queue?.leave({ ticket, keepsPlace: true }, { consumer });
     const balance = await this.freeFor(wanted, allocator);
     const terms = checkOrderTerms(order, envelope, ratePerHour, balance);
     if (terms !== undefined) return this.refuse(terms);
     // The node has no credentials for a private image, so it does not query the registry.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
     if ("refused" in image) return this.refuse(image.refused);
+    if (envelope.perGpu !== undefined && !this.isPlaceSettled(lease, consumer, envelope, judged))
+      return { isReady: false, doing: "waiting for a place on a GPU", isQueued: true, ratePerHour };
     const turn = this.takeTurn(wanted, allocator, balance);
     if (turn === "refuse") return this.refuse(this.deps.queue?.isOn ? NOT_ITS_TURN : { reason: "busy" });
     if (turn === "wait")
@@ -208,7 +243,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       };
     // Another request may have been admitted since this one was judged.
     const placed = { ...wanted, pools: known?.pools ?? pools };
-    if (this.queueFor(envelope, allocator)?.admit(allocator, placed, ticket) === false)
+    if (!place && this.queueFor(envelope, allocator)?.admit(allocator, placed, ticket) === false)
       return this.refuse(NOT_ITS_TURN);
     const record = journal.prepare(wanted);
     await pods.ask(record, inputLinks, hubLinks, envelope.group ? 0 : site); // a seat has all shares of its inputs
@@ -230,14 +265,17 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       record,
     );
     if ("refused" in judged) return this.refuse(judged.refused);
-    const { ratePerHour, allocator } = judged;
+    const { allocator, place } = judged;
+    const { ratePerHour } = place?.guest ?? judged;
     const refused =
       checkOrderTerms(order, envelope, ratePerHour, await this.freeFor(record, allocator)) ??
       this.doubtOf(record);
     if (refused !== undefined) return this.refuse(refused);
     const expiry = reader.now() + QUOTE_SECONDS;
     const nonce = await slots.choose(record, allocator, (nonce) => {
-      journal.recordQuote(lease, { ratePerHour, expiry, nonce });
+      // A guest's price must never be accepted for a lease that has been prepared again with a GPU of its own.
+      if (isDeepStrictEqual(journal.find(lease)?.sharedGpu, record.sharedGpu))
+        journal.recordQuote(lease, { ratePerHour, expiry, nonce });
       return nonce;
     });
     const terms = { ...lease, ratePerHour, expiry, nonce };
@@ -255,7 +293,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
    */
   private async judge(
     envelope: Envelope,
-    asker: Asker & { readonly skipsQueue?: boolean },
+    asker: Asker & { readonly skipsQueue?: boolean; readonly signedInAs?: Address | undefined },
     known?: LeaseRecord,
   ): Promise<OfferDecision> {
     const { consumer } = asker;
@@ -281,10 +319,14 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
           this.soldBeside(known),
         ),
       };
-      const queue = asker.skipsQueue ? undefined : this.queueFor(envelope, allocator);
+      const place = this.deps.gpuHosts?.placeFor(envelope, consumer ?? asker.signedInAs, allocator, known);
+      if (known?.sharedGpu && !place) return { refused: { reason: "busy" } };
+      const queue = asker.skipsQueue || place ? undefined : this.queueFor(envelope, allocator);
       const mayTake =
         queue && ((demand: ResourceDemand) => queue.mayStart(allocator, asker, envelope, demand));
-      const offer = planOffer(envelope, { ...allocator, mayTake }, known?.pools);
+      const offer = place
+        ? planOffer(envelope, { ...allocator, free: allocator.machines, owed: [] }, place.host.pools)
+        : planOffer(envelope, { ...allocator, mayTake }, known?.pools);
       if ("refused" in offer) {
         if (offer.refused.reason !== "busy" || asker.skipsQueue) return offer;
         // A lease that has lost its turn must not keep its pods or its claim.
@@ -299,11 +341,29 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
       const refused =
         (await this.deps.allocator.refusalOf({ ...envelope, workers: offer.workers })) ??
         this.deps.gas.refusalOf(leaseSeconds(envelope));
-      return refused === undefined ? { ...offer, allocator } : { refused };
+      return refused === undefined ? { ...offer, allocator, place } : { refused };
     } catch (error) {
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
     }
+  }
+
+  /**
+   * Tells whether a task that may share a GPU can be recorded as it was judged. Its host may be on its way, another request may
+   * have taken the place or become a host meanwhile, or the pod of an earlier place may still exist.
+   */
+  private isPlaceSettled(
+    lease: LeaseRef,
+    consumer: Address,
+    envelope: Envelope,
+    { place, allocator }: Exclude<OfferDecision, { readonly refused: Refusal }>,
+  ): boolean {
+    const { journal, gpuHosts, pods } = this.deps;
+    if (journal.find(lease) !== undefined) return true;
+    const now = gpuHosts?.placeFor(envelope, consumer, allocator);
+    const isSame =
+      now === undefined ? place === undefined : now.guest && isDeepStrictEqual(now.guest, place?.guest);
+    return isSame === true && !pods.hasPods(lease);
   }
 
   /** Controllers do not queue: they are how other runs wait, and they fit beside any GPU task. */
@@ -326,7 +386,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "wait" | "p
 
   /** Returns a refusal if a GPU order cannot be quoted yet, because its pods have failed or have not detected their GPUs. */
   private doubtOf(record: LeaseRecord): Refusal | undefined {
-    if (record.envelope.resources.gpus === 0) return undefined;
+    if (record.envelope.resources.gpus === 0 && record.sharedGpu === undefined) return undefined;
     const standing = this.deps.pods.standingOf(record);
     if (standing.kind === "refused") return standing.refused;
     return standing.kind === "coming" ? { reason: "not-ready" } : undefined;

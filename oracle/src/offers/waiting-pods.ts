@@ -131,6 +131,18 @@ export class WaitingPods {
     this.entryOf(lease).askedAt = 0;
   }
 
+  /** Deletes an unordered lease at once, so that it can be prepared again in another place when `hasPods` is false. */
+  discard(lease: LeaseRef): void {
+    this.deps.journal.forget(lease);
+    this.entries.get(leaseName(lease))?.gone.abort();
+    this.entries.delete(leaseName(lease));
+  }
+
+  hasPods(lease: LeaseRef): boolean {
+    const name = leaseName(lease);
+    return this.busy.has(name) || (this.deps.seen() ?? []).some((other) => leaseName(other) === name);
+  }
+
   /** Refuses an order whose data has been evicted from the disk. */
   evict(lease: LeaseRef): void {
     this.entryOf(lease).refused = { reason: "disk-full" };
@@ -261,12 +273,14 @@ export class WaitingPods {
 
   private make(record: LeaseRecord, entry: WaitingLeaseState, signal: AbortSignal): void {
     const { driver } = this.deps;
-    const { taskId, index, envelope, pools, isInterruptible = false } = record;
+    const { taskId, index, envelope, pools, isInterruptible = false, sharedGpu } = record;
     this.inBackground("pod-not-made", record, () =>
-      driver.prepare({ taskId, index, envelope, pools, isInterruptible }, signal).catch((error: unknown) => {
-        if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
-        this.refuse(record, entry, "Refused", error.message);
-      }),
+      driver
+        .prepare({ taskId, index, envelope, pools, isInterruptible, ...(sharedGpu && { sharedGpu }) }, signal)
+        .catch((error: unknown) => {
+          if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
+          this.refuse(record, entry, "Refused", error.message);
+        }),
     );
   }
 

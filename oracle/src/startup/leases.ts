@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { LeaseRef } from "@dekuper/protocol";
+import { type LeaseRef, MAX_PER_GPU } from "@dekuper/protocol";
 import { errorFields } from "../base/log.ts";
 import { NewLeaseWatcher } from "../chain/new-leases.ts";
 import { LeaseActions } from "../leases/actions.ts";
@@ -7,6 +7,7 @@ import { type BucketTransport, createBucketTransport } from "../leases/bucket/bu
 import { Buckets } from "../leases/bucket/buckets.ts";
 import { ChainView } from "../leases/chain-view.ts";
 import { ExtensionSigner } from "../leases/extensions.ts";
+import { GpuGuests } from "../leases/gpu-guests.ts";
 import { IdleWatch } from "../leases/idle-watch.ts";
 import { KeyWaits } from "../leases/key-waits.ts";
 import { LeaseVolumes } from "../leases/lease-volumes.ts";
@@ -40,6 +41,7 @@ export function runLeases(
     accounts,
     waiting,
     runQueue,
+    gpuHosts,
     downloads,
     capacity,
     disk,
@@ -115,10 +117,11 @@ export function runLeases(
     settings: { keep: config.volumes.keep, maxBytes: disk.volumeBytes },
     intervalMs: 4 * config.snapshotInterval * 1000,
   });
-  const actions = new LeaseActions({ ...shared, logs, taskData, downloads, snapshots, volumes });
   const newLeases = new NewLeaseWatcher(chain.reader, deployment, node);
   const leases = new ChainView({ ...shared, newLeases });
   chain.gas.termsOf = (lease) => leases.termsOf(lease);
+  const guests = new GpuGuests({ ...shared, hosts: gpuHosts, chain: leases, logs });
+  const actions = new LeaseActions({ ...shared, logs, guests, taskData, downloads, snapshots, volumes });
   const idle = new IdleWatch({
     ...shared,
     taskData,
@@ -129,6 +132,7 @@ export function runLeases(
   const keyWaits = new KeyWaits(base.clock);
   const steps = new LeaseReconciler({
     ...shared,
+    guests,
     keyWaits,
     chain: leases,
     actions,
@@ -180,7 +184,9 @@ export function runLeases(
       const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
       const throttledGpus = throttling.of(record);
       const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));
+      const others = guests.of(record).slice(-MAX_PER_GPU); // finished ones may still be leaving
       return {
+        ...(others.length > 0 && { guests: others }),
         ...(isOnCpu && { isGpuUnused: true }),
         ...(throttledGpus.length > 0 && { throttledGpus }),
         ...(overdueSince && { overdueSince }),
@@ -201,6 +207,6 @@ export function runLeases(
     usage,
     saveForShutdown: (options) =>
       saveForShutdown({ ...asked, isWatched: (lease) => runs.isWatched(lease) }, options),
-    reruns: new RerunService({ ...asked, runs, runQueue, wake: () => loop.wake() }),
+    reruns: new RerunService({ ...asked, runs, guests, runQueue, wake: () => loop.wake() }),
   };
 }

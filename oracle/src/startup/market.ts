@@ -8,6 +8,7 @@ import type { OracleConfig } from "../config/schema.ts";
 import { judgePrivateHosts } from "../monitoring/doctor/private-hosts.ts";
 import { Accounts } from "../offers/accounts.ts";
 import { Capacity } from "../offers/capacity.ts";
+import { GpuHosts } from "../offers/gpu-hosts.ts";
 import { HostCheck } from "../offers/host-check.ts";
 import { ImageChecker } from "../offers/images.ts";
 import { interruptionTermsOf } from "../offers/offer.ts";
@@ -132,7 +133,15 @@ export function createMarketServices(
     log,
     signal: life.signal,
   });
+  const gpuHosts = new GpuHosts({
+    journal,
+    cluster: view,
+    pods: waiting,
+    endOf: (lease) => gas.termsOf(lease)?.endsAt,
+    now: () => reader.now(),
+  });
   const quotes = new QuoteService({
+    gpuHosts,
     hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts, closedSubnets }),
     volumes: volumeService,
     allocator,
@@ -173,6 +182,7 @@ export function createMarketServices(
     downloads,
     waiting,
     quotes,
+    gpuHosts,
     runQueue,
     shares,
     disk,

@@ -54,9 +54,9 @@ export async function startPeerService(
   });
   const witness: PeerProber = new PeerProber(() => peer);
   const answers: RequestHandlers = {
-    offer: async (request) => {
+    offer: async (request, caller) => {
       const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
-      const answer = await quotes.offer(request);
+      const answer = await quotes.offer(request, caller);
       ledger.answered(request.envelope, "refused" in answer ? answer.refused : undefined);
       metrics.requests.inc({ answer: "refused" in answer ? "refused" : "offered" });
       return { ...answer, ...(alive.length > 0 && { alive }) };

@@ -336,6 +336,7 @@ export {
   sharedPathSchema,
   unsharedPathOf,
 } from "./task/shared-folders.ts";
+export { GPU_MEMORY_ERROR, MAX_PER_GPU, obstacleToSharing } from "./task/shared-gpu.ts";
 export { balanceShares } from "./task/shares.ts";
 export { SBATCH_COMMAND, usesSlurm } from "./task/slurm.ts";
 export {
@@ -361,6 +362,7 @@ export {
   saveLimitOf,
   savingSeconds,
   specDigest,
+  standbySecondsOf,
   type TaskSpec,
   taskSpecSchema,
 } from "./task/spec.ts";

@@ -47,6 +47,7 @@ def plan(
     memory: str | None = None,
     storage: str | None = None,
     workers: int | str | None = None,
+    per_gpu: int | None = None,
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
@@ -85,7 +86,7 @@ def plan(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
@@ -102,6 +103,7 @@ def run(
     memory: str | None = None,
     storage: str | None = None,
     workers: int | str | None = None,
+    per_gpu: int | None = None,
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
@@ -165,7 +167,7 @@ def run(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
@@ -196,6 +198,7 @@ def sweep(
     memory: str | None = None,
     storage: str | None = None,
     workers: int | str | None = None,
+    per_gpu: int | None = None,
     budget: float | str | None = None,
     image: str | None = None,
     input: Words = (),
@@ -240,7 +243,7 @@ def sweep(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)

@@ -206,6 +206,12 @@ export function providerAndCostFields(out: Terminal, found: Proposal): PlanField
         : `${providers}${size}, available ${start}${others}`,
     ],
     ...interruptionFields(chosen),
+    [
+      "sharing",
+      task.spec.perGpu
+        ? `up to ${task.spec.perGpu} of your jobs on a GPU, which only one of them pays for`
+        : undefined,
+    ],
     skippedProvidersField(found),
     [
       "cost",
@@ -225,6 +231,8 @@ function copyField(chosen: readonly FoundOffer[], { resume, token }: Proposal): 
 /** Explains why the maximum cost covers more than the time limit. */
 function describeBilledTime({ task: { spec } }: Proposal): string {
   const [running, saving] = [spec.duration, handOverSeconds(spec)].map((seconds) => formatSeconds(seconds));
+  if (spec.perGpu !== undefined)
+    return `${running} + ${running} for other jobs on its GPU + ${saving} to save`;
   return spec.keep === undefined
     ? `${running} + ${saving} to save results`
     : `${running} + ${formatSeconds(spec.keep)} kept + ${saving} to save`;

@@ -2,6 +2,7 @@ import { CudaTorchGate, TEST_POD_LABEL } from "../../../../packages/kubernetes/s
 import { defaultCacheDir } from "../../../../packages/kubernetes/src/layout.ts";
 import type { ObjectStore, Pod } from "../api/objects.ts";
 import { gpuCountOf } from "../pods/files.ts";
+import { namedGpuOf } from "../pods/gpus.ts";
 import type { ClusterSettings, LightImage } from "../settings.ts";
 import { ensureCudaImage } from "./cuda-torch.ts";
 
@@ -26,7 +27,7 @@ export class PodImages {
   resolve(pod: Pod): readonly LightImage[] | undefined {
     const withTorch = pod.spec.containers.filter(({ image }) => image === this.#torch?.reference);
     const isTest = pod.metadata.labels?.[TEST_POD_LABEL.name] === TEST_POD_LABEL.value;
-    if (isTest || !withTorch.some(gpuCountOf)) return this.#images;
+    if (isTest || !withTorch.some((one) => gpuCountOf(one) || namedGpuOf(one))) return this.#images;
     const update = this.#gate.updateFor(pod.metadata.annotations);
     if (update === undefined) return undefined;
     const { annotations, image } = update;

@@ -77,13 +77,18 @@ export class PodProcesses {
     await this.#untilListening({ host, port: PORTS.gateway });
   }
 
-  async #startWorker(worker: Worker, address: string): Promise<void> {
+  async #startWorker(requested: Worker, address: string): Promise<void> {
     const { podsDir, bubblewrap } = this.#settings;
     const dir = await mkdtemp(`${podsDir}/`);
     this.#cleanUp.defer(() => removeTree(dir));
     // The agent recognises mounted volumes by the kubelet's name for their folder.
     const root = bubblewrap ? join(dir, "kubernetes.io~empty-dir") : dir;
-    const gpus = this.#gpus.claim(gpuCountOf(worker.main), this.#cleanUp);
+    const { gpus, ...assigned } = this.#gpus.assign(
+      requested.main,
+      gpuCountOf(requested.main),
+      this.#cleanUp,
+    );
+    const worker = { ...requested, ...assigned };
     const files = await createPodFiles(root, worker, gpus, this.#settings);
     const { helper, main } = bubblewrap
       ? await namespaceLaunches(worker, files, [

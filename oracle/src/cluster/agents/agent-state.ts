@@ -20,6 +20,8 @@ const agentStateSchema = z.object({
   /** What the task's container has, until the first attempt. */
   gpus: z.array(gpuDeviceSchema).optional(),
   architecture: z.string().optional(),
+  /** The container's `NVIDIA_VISIBLE_DEVICES`. Unlike `gpus`, the task's image cannot fake it. */
+  gpuIds: z.string().optional(),
   /** True while the agent runs nothing, because the daemon has not confirmed the pod's network policy. */
   awaitsPolicy: z.boolean().optional(),
   /** The number of the latest attempt, or 0 if none has started. */

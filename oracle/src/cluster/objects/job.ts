@@ -1,4 +1,4 @@
-import { CLAIM_SECONDS } from "@dekuper/protocol";
+import { CLAIM_SECONDS, standbySecondsOf } from "@dekuper/protocol";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
 import type { LeasePodsRequest } from "../driver.ts";
@@ -13,11 +13,10 @@ const POD_PREPARATION_SECONDS = 3_600;
 export const MAX_BACKOFF_LIMIT = 2 ** 31 - 1;
 
 /** Returns the maximum lifetime of a lease's pods, in seconds. */
-export function maxPodLifetimeSeconds({
-  duration,
-  keep = 0,
-}: Pick<LeasePodsRequest["envelope"], "duration" | "keep">): number {
-  return POD_PREPARATION_SECONDS + duration + keep + CLAIM_SECONDS;
+export function maxPodLifetimeSeconds(
+  task: Pick<LeasePodsRequest["envelope"], "duration" | "keep" | "perGpu">,
+): number {
+  return POD_PREPARATION_SECONDS + task.duration + standbySecondsOf(task) + CLAIM_SECONDS;
 }
 
 export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";

@@ -26,6 +26,8 @@ export const annotations = {
 export const podAnnotations = {
   /** The kinds of GPUs that the lease's price covers, as JSON. */
   gpuKinds: "dekuper.io/gpu-kinds",
+  /** The id of another pod's GPU, which this one uses too. */
+  sharedGpu: "dekuper.io/shared-gpu",
   /** Set by a cluster that builds the pod's image first: a sentence on how far it is, or on why it has failed. */
   imageProgress: "dekuper.io/image-progress",
   imageError: "dekuper.io/image-error",

@@ -39,11 +39,15 @@ const NO_GPUS: OfferedGpus = {
  * new machine can replace a lost one.
  */
 export function podPlacementOf(
-  { envelope, pools, host }: LeasePodsRequest,
+  { envelope, pools, host, sharedGpu }: LeasePodsRequest,
   nodes: readonly KubeNodeJson[],
   sale: MachineSelection = {},
 ): PodPlacement {
   const { gpus, gpuModel, cuda, capability, interconnect } = envelope.resources;
+  if (sharedGpu !== undefined) {
+    const matchFields = [{ key: "metadata.name", operator: "In", values: [sharedGpu.machine] }];
+    return { resource: GPU_RESOURCE, terms: [{ matchFields }] };
+  }
   if (gpus === 0 && pools === undefined) return { resource: GPU_RESOURCE };
   const forSale = machinesForSale(nodes, sale);
   const found = forSale.flatMap((node) => {

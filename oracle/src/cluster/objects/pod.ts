@@ -129,6 +129,7 @@ export function renderPodTemplate(
     ...doNotDisruptAnnotations,
     ...guestAnnotations(options),
     ...(place.gpuKinds && { [podAnnotations.gpuKinds]: JSON.stringify(place.gpuKinds) }),
+    ...(order.sharedGpu && { [podAnnotations.sharedGpu]: order.sharedGpu.id }),
     ...(network && { "k8s.v1.cni.cncf.io/networks": network }),
   };
   return {
@@ -169,7 +170,8 @@ function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptio
   serve.env?.push({ name: "DEKUPER_VCPUS", value: String(resources.vCpus) });
   serve.env?.push({ name: AWAIT_POLICY_VARIABLE, value: String(options.policyGate !== "off") });
   // The agent reports the worker as ready only if the task's container has these GPUs.
-  if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
+  const gpus = order.sharedGpu ? 1 : resources.gpus;
+  if (gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(gpus) });
   if (resources.gpus > 0 && options.maxIdleGpuMemory)
     serve.env?.push({
       name: "DEKUPER_GPU_IDLE_MIB",
@@ -195,7 +197,7 @@ function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptio
       },
     }),
     ...podSchedulingFields(options),
-    ...(resources.gpus > 0 && runtimeClass ? { runtimeClassName: runtimeClass } : {}),
+    ...(gpus > 0 && runtimeClass ? { runtimeClassName: runtimeClass } : {}),
     containers: [
       agentInstallerContainer(options.agentImage),
       // This is a regular container and not a native sidecar, because Kubernetes would end a sidecar with the
@@ -295,11 +297,17 @@ function sharedFolderVariables({ sharedFolders, sharedPaths }: LeasePodsRequest[
   );
 }
 
+function gpuVariables({ envelope, sharedGpu }: LeasePodsRequest): V1EnvVar[] {
+  if (sharedGpu !== undefined) return [{ ...HIDE_GPUS_ENV, value: sharedGpu.id }, ...NO_OTHER_DEVICES_ENV];
+  return envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : NO_OTHER_DEVICES_ENV;
+}
+
 function mainContainer(
-  { envelope }: LeasePodsRequest,
+  order: LeasePodsRequest,
   resources: ContainerResources,
   options: PodOptions,
 ): V1Container {
+  const { envelope } = order;
   const fromLink = (subPath: string, mountPath: string) => ({
     ...agentMounts.link,
     subPath,
@@ -314,7 +322,7 @@ function mainContainer(
     // Start in the input folder, so that `torchrun train.py` works as it does in the task file's folder.
     ...(envelope.inputBytes > 0 || envelope.remoteInputs ? { workingDir: taskPaths.input } : {}),
     env: [
-      ...(envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : NO_OTHER_DEVICES_ENV),
+      ...gpuVariables(order),
       ...(envelope.mounts ? [{ name: "DEKUPER_VOLUMES", value: envelope.mounts.join(":") }] : []),
       ...sharedFolderVariables(envelope),
     ],

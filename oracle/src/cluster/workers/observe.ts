@@ -11,6 +11,7 @@ import type { JobJson, NamespaceJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
 import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
 import { annotations, leaseFromAnnotations, names } from "../objects/names.ts";
+import { sharedGpuIdOf, soleGpuIdOf } from "../shared-gpu.ts";
 import { activeWorkersOf, newestAttempt, type Worker } from "./active-ranks.ts";
 import { isEvicted, isPreempted } from "./eviction.ts";
 import { withOrderedDevices } from "./ordered-devices.ts";
@@ -107,6 +108,8 @@ function observeWorker(worker: Worker, place: number): WorkerObservation {
     state: phaseOf(worker),
     isEvicted: isEvicted(worker) || undefined,
     machine: pod?.spec?.nodeName,
+    gpuId: soleGpuIdOf(state?.gpuIds),
+    sharedGpuId: sharedGpuIdOf(pod),
     podName: pod?.metadata?.name,
     podUid: pod?.metadata?.uid,
     exitCode: state?.exitCode,

@@ -104,6 +104,10 @@ export interface NodeFacts {
   readonly copiedAgo?: number | undefined;
   /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */
   readonly silence?: LogSilence | undefined;
+  /** True while other leases use the GPU that this one pays for. */
+  readonly hasGuests?: boolean | undefined;
+  /** True while a guest of another lease may still be using a GPU of this one. */
+  readonly isGpuContested?: boolean | undefined;
   /** True while a claim for this lease is in the transaction queue. */
   readonly isClaiming: boolean;
   /** True while the lease's final claim is in the transaction queue. */

@@ -75,6 +75,7 @@ function shouldKeepPodsWarm(facts: LeaseFacts, now: ChainTimeSeconds): boolean {
 
 /** Plans the end of a lease whose commands are over: claim the final payment, then free the machines. */
 function planEnd({ chain, record, cluster, node }: LeaseFacts): Plan {
+  if (node.hasGuests) return waitPlan("guests");
   if (chain.kind === "hired" && !node.isCompleting)
     return node.maySign ? actionPlan("complete") : waitPlan("signing-stopped");
   if (!record.steps.has("torn_down")) {
@@ -152,6 +153,7 @@ function planWorkerStartup(
   if (record.key === undefined) return stage === "ready" ? waitPlan("key") : actionPlan("tearDown");
   if (node.diskFull) return waitPlan("disk-full");
   if (!node.isLinked) return waitPlan("links");
+  if (node.isGpuContested) return waitPlan("guests");
   // Some workers have started this attempt, but others are new. Starting them all together requires a new attempt.
   if ((stage === "ready" || stage === "pending") && attempt >= record.attempt)
     return record.strikes < MAX_FAILED_RESTARTS ? actionPlan("restart") : abortPlan("not-started");

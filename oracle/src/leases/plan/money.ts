@@ -60,7 +60,8 @@ export function billingDeadlinesOf(
 
 /** Tells whether to claim payment now. Claims continue in every phase of a lease, because delivering the result is billed too. */
 export function isClaimDue({ chain, record, node }: LeaseFacts, now: ChainTimeSeconds): boolean {
-  const isOver = (record.result ?? record.left) !== undefined && record.keepsUntil === undefined;
+  const isOver =
+    (record.result ?? record.left) !== undefined && record.keepsUntil === undefined && !node.hasGuests;
   if (chain.kind !== "hired" || isOver) return false;
   if (!node.maySign || node.isClaiming || node.isCompleting) return false;
   const { claimAt } = billingDeadlinesOf(chain, record);

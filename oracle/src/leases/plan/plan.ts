@@ -52,6 +52,7 @@ export type WaitReason =
   | "running"
   | "paused"
   | "kept"
+  | "guests"
   | "mined";
 
 /** The planner's decision for a lease: take an action, wait for something, or close the lease. */

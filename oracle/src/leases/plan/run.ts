@@ -91,7 +91,8 @@ export const isStopUrgent = (
   terms: ActiveLease | undefined,
   now: ChainTimeSeconds,
 ): boolean =>
-  cause === "preempted" || cause === "disk-full" || now >= (terms?.endsAt ?? Number.POSITIVE_INFINITY);
+  ["preempted", "displaced", "disk-full"].includes(cause) ||
+  now >= (terms?.endsAt ?? Number.POSITIVE_INFINITY);
 
 /** Tells running commands to stop if they have not heard it lately, or if their stop has become urgent since. */
 function planRepeatedStop({ record, terms }: LeaseFacts, cause: StopCause, now: ChainTimeSeconds): Plan {
@@ -216,7 +217,7 @@ export const abortForLostPod = (reason = "PodDeleted") => abortPlan("pod-lost", 
  * Returns why the lease's on-chain terms require a stop now: the consumer ended the lease, or its time or money is running
  * out.
  */
-function billingStopCause(
+export function billingStopCause(
   terms: ActiveLease,
   record: JournalFacts,
   now: ChainTimeSeconds,

@@ -15,6 +15,8 @@ const PLAIN_STOPS: readonly StopCause[] = [
   "consumer",
   "drained",
   "preempted",
+  "displaced",
+  "crowded",
   "moved",
   "idle",
   "lead-ended",

@@ -148,7 +148,7 @@ function maxWorkersThatFit(
  */
 export function checkOrderTerms(
   order: Pick<Order, "duration" | "prepaid">,
-  envelope: Pick<Envelope, "duration" | "keep">,
+  envelope: Pick<Envelope, "duration" | "keep" | "perGpu">,
   ratePerHour: bigint,
   free: bigint,
 ): Refusal | undefined {

@@ -124,7 +124,8 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
 
   /** Tells whether a lease whose job has ended may run its consumer's next one, or has to leave its machines to the queue. */
   async mayContinue(lease: LeaseRecord, next: Envelope): Promise<boolean> {
-    if (!this.isOn || this.tickets.members().size === 0) return true;
+    // A guest only fills time for which its host has the GPU anyway.
+    if (!this.isOn || lease.sharedGpu !== undefined || this.tickets.members().size === 0) return true;
     const facts = await this.read();
     const need = {
       member: this.memberOf(lease.consumer),
@@ -169,7 +170,10 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
     };
   }
 
-  async leave({ ticket, keepsPlace }: RequestOf<"leave">, { consumer }: Caller): Promise<AnswerOf<"leave">> {
+  async leave(
+    { ticket, keepsPlace }: RequestOf<"leave">,
+    { consumer }: Pick<Caller, "consumer">,
+  ): Promise<AnswerOf<"leave">> {
     const { journal, pods, now } = this.deps;
     const names = consumer ? this.tickets.leave(consumer, ticket, keepsPlace) : [];
     for (const lease of keepsPlace

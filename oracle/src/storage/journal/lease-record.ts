@@ -21,6 +21,7 @@ import type {
   WorkerState,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { SharedGpu } from "../../cluster/shared-gpu.ts";
 
 /**
  * The milestones of a lease, in their usual order.
@@ -165,6 +166,8 @@ export type StopCause =
   | "disk-full"
   | "drained"
   | "preempted"
+  | "displaced"
+  | "crowded"
   | "moved"
   | "idle"
   | LeadStopCause;
@@ -201,6 +204,10 @@ export interface LeaseRecord {
   readonly pools?: readonly string[] | undefined;
   /** True if the consumer has accepted that the owner's pods may preempt this lease. */
   readonly isInterruptible?: boolean | undefined;
+  /** Set for a guest on another lease's GPU. Its `envelope` then requests none. */
+  readonly sharedGpu?: SharedGpu | undefined;
+  /** True if the consumer has stopped a host, so that its guests must end too. */
+  readonly dismissesGuests?: boolean | undefined;
   /** When the lease was first prepared, in Unix milliseconds. */
   readonly createdAt: number;
   /** True if the node has nothing left to do for the lease. */

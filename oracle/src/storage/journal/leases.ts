@@ -77,10 +77,10 @@ export class LeaseJournal {
   prepare(
     lease: Pick<
       LeaseRecord,
-      "taskId" | "index" | "consumer" | "order" | "envelope" | "pools" | "isInterruptible"
+      "taskId" | "index" | "consumer" | "order" | "envelope" | "pools" | "isInterruptible" | "sharedGpu"
     >,
   ): LeaseRecord {
-    const { taskId, index, consumer, order, envelope, pools, isInterruptible } = lease;
+    const { taskId, index, consumer, order, envelope, pools, isInterruptible, sharedGpu } = lease;
     this.db.run(
       `INSERT OR IGNORE INTO leases (task_id, lease_index, consumer, terms, facts, created_at)
        VALUES (?, ?, ?, ?, ?, ?)`,
@@ -94,6 +94,7 @@ export class LeaseJournal {
         strikes: 0,
         ...(pools && { pools }),
         ...(isInterruptible && { isInterruptible }),
+        ...(sharedGpu && { sharedGpu }),
       } satisfies StoredLeaseState),
       this.now(),
     );
@@ -243,6 +244,11 @@ export class LeaseJournal {
     this.did("stop_asked");
   }
 
+  /** Records that the consumer wants a host's billing to end, whatever its guests are doing. */
+  recordGuestsDismissed(lease: LeaseRef): void {
+    this.change(lease, () => ({ dismissesGuests: true }));
+  }
+
   /** Records when the command was told to stop, in Unix seconds. */
   recordStopSent(lease: LeaseRef, at: number): void {
     this.change(lease, () => ({ stopSentAt: at }));
@@ -301,7 +307,7 @@ export class LeaseJournal {
     at: number,
   ): void {
     const { taskId, index, order, pools, isInterruptible, quote, hiredAt, fetched, volumes } = lease;
-    const kept = { pools, isInterruptible, quote, hiredAt, fetched, volumes };
+    const kept = { pools, isInterruptible, sharedGpu: lease.sharedGpu, quote, hiredAt, fetched, volumes };
     const facts = {
       ...kept,
       steps: ["hired"],

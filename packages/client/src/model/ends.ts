@@ -112,6 +112,19 @@ const RULES = {
   preempted: { isFailure: true, label: "preempted", next: "move", words: PREEMPTED_MESSAGE },
   /** The node has no result to move, so the run resumes from the client's copies. */
   "preempted-unsaved": { isFailure: true, label: "preempted", next: "replace", words: PREEMPTED_MESSAGE },
+  /** The lease that paid for a shared GPU has ended. */
+  displaced: {
+    isFailure: true,
+    label: "displaced",
+    next: "replace",
+    words: "The run has lost its place on a shared GPU.",
+  },
+  crowded: {
+    isFailure: true,
+    label: "GPU memory",
+    next: "replace",
+    words: "The command ran out of GPU memory beside other jobs.",
+  },
   moved: { isFailure: true, label: "moved", next: "move", cause: "it moved to another provider" },
   lost: { isFailure: true, label: "lost", next: "replace", cause: "the provider did not answer" },
   "never-started": {
@@ -151,9 +164,16 @@ export const endRuleOf = (kind: string): EndRule => getOwnEntry(END_RULES, kind)
 export const isPreemption = (kind: EndKind | undefined): boolean =>
   kind === "preempted" || kind === "preempted-unsaved";
 
+export const isDueToSharing = (kind: EndKind | undefined): kind is "displaced" | "crowded" =>
+  kind === "displaced" || kind === "crowded";
+
 /** Tells whether a provider took its machines back without any fault, and so may sell them again. */
 export const isTakenBack = (kind: EndKind | undefined): boolean =>
-  kind === "drained" || kind === "lead-lost" || kind === "lead-ended" || isPreemption(kind);
+  kind === "drained" ||
+  kind === "lead-lost" ||
+  kind === "lead-ended" ||
+  isPreemption(kind) ||
+  isDueToSharing(kind);
 
 /** How much longer a run waits for room if its provider took the machines back, in seconds. */
 export const TAKEN_BACK_WAIT_SECONDS = 7 * 86_400;
@@ -175,6 +195,8 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   idle: "idle",
   drained: "drained",
   preempted: "preempted",
+  displaced: "displaced",
+  crowded: "crowded",
   moved: "moved",
   lost: "lost",
   "never-started": "never-started",

@@ -35,6 +35,8 @@ export interface FoundOffer {
   readonly copyBytesPerSecond?: number | undefined;
   /** How files would reach the node. Set only if the run would use this node, and it has no reachable open port. */
   readonly files?: FileRoute | undefined;
+  /** @internal True if the task would join others of the account on a GPU, for less than `ratePerHour`. */
+  readonly sharesGpu?: boolean | undefined;
   /** @internal True if the node keeps a queue. */
   readonly hasQueue?: boolean | undefined;
   /** Why the node may receive the task. */

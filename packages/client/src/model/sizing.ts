@@ -63,7 +63,7 @@ const ESTIMATED_PATH_BYTES = 128;
 
 /** Reads the worker size from a task file. `imageCuda` is the CUDA version that the image was built for. */
 export function readWorkerSize(
-  { resources, output, translated }: Pick<TaskFile, "resources" | "output" | "translated">,
+  { resources, output, translated, perGpu }: Pick<TaskFile, "resources" | "output" | "translated" | "perGpu">,
   from: { readonly gpus: number; readonly inputBytes: number; readonly imageCuda?: string | undefined },
 ): { readonly size: WorkerSize; readonly sizing?: Sizing } {
   const { gpus, inputBytes, imageCuda } = from;
@@ -88,7 +88,7 @@ export function readWorkerSize(
   };
   const shmMiB = resources.shm === undefined ? 0 : parseMiB(resources.shm);
   const least = minWorkerSize({ resources: { ...written, shmMiB }, inputBytes }, sizing);
-  const wanted = sizeForGpus(gpus, undefined, inputBytes / MIB);
+  const wanted = sizeForGpus(gpus, undefined, inputBytes / MIB, perGpu);
   return { size: buildSize((kind) => Math.max(least[kind], isOpen(kind) ? wanted[kind] : 0)), sizing };
 }
 

@@ -39,6 +39,7 @@ export function isSameSpec(left: Work, right: Work): boolean {
     inputFiles: _files,
     // A run that was launched without it does the same work.
     isStrict: _strict,
+    perGpu: _perGpu,
     // These follow from what the lab shares today.
     sharedFolders: _folders,
     sharedPaths: _paths,

@@ -21,6 +21,7 @@ import {
   msg,
   type Network,
   type Order,
+  obstacleToSharing,
   PREPAID_SECONDS,
   parseAmount,
   parseBytes,
@@ -242,6 +243,7 @@ export async function prepareTask(
     },
     ...spread,
     ...(file.group && { group: file.group }),
+    ...((file.perGpu ?? 1) > 1 && { perGpu: file.perGpu }),
     duration: parseSeconds(file.resources.duration),
     ...(file.keep !== undefined && { keep: parseSeconds(file.keep) }),
     ...(mounts.length > 0 && {
@@ -263,6 +265,8 @@ export async function prepareTask(
       ...(exclude.length > 0 && { exclude }),
     },
   });
+  const obstacle = spec.perGpu && obstacleToSharing(spec);
+  if (obstacle) throw invalidFieldError("perGpu", `${spec.perGpu}`, `1 in a task with ${obstacle}`);
   // When funds run out, a node reserves at most a quarter of the prepaid time for saving, so prepay four times the save time.
   const prepaid = parseOrDefault(
     file.prepaid,

@@ -31,6 +31,7 @@ export const EXPECTED_ROLE_NAME =
 const NOT_WITH_ROLES = {
   providers: "none in a task with roles: each replica runs at one provider, so use `replicas` for more",
   keep: "none in a task with roles",
+  perGpu: "none in a task with roles",
   after: "none in a task with roles: name that run's files under `inputs`, as run://NAME/PATH",
 } as const;
 

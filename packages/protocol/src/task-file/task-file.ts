@@ -20,6 +20,7 @@ import { parseGpu } from "../task/gpu.ts";
 import { ROLE_NAME_PATTERN, type TaskGroup } from "../task/group.ts";
 import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
+import { MAX_PER_GPU } from "../task/shared-gpu.ts";
 import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { parseStopSignal } from "../task/stop-signal.ts";
 import { templateNames } from "../task/templates.ts";
@@ -70,6 +71,7 @@ const moneyAmountSchema = z
 const NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const INVALID_VOLUMES_MESSAGE =
   "expected lower-case names with their folders, such as { data: /data }; files of your machine go under inputs";
+const INVALID_PER_GPU_MESSAGE = `expected a number of jobs from 1 to ${MAX_PER_GPU}`;
 const INVALID_NODE_MESSAGE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
 const nodeAddressesSchema = z
   .array(
@@ -226,6 +228,15 @@ const fieldsSchema = z.strictObject({
     .optional()
     .describe(
       "Number of providers that share the workers evenly. For a range, as many as are free, each with the same share. For any, as few as have room for all workers. Default: 1.",
+    ),
+  perGpu: z
+    .int(INVALID_PER_GPU_MESSAGE)
+    .min(1, INVALID_PER_GPU_MESSAGE)
+    .max(MAX_PER_GPU, INVALID_PER_GPU_MESSAGE)
+    .optional()
+    .meta({ examples: [4] })
+    .describe(
+      "Runs up to this many of your jobs on one GPU, which is paid for once. They divide its default CPUs, memory and disk. Default: 1.",
     ),
   only: nodeAddressesSchema.describe(
     "Addresses of the only nodes that may run the task. They count as trusted once you approve the file. Default: all that your trust policy admits.",
@@ -417,8 +428,15 @@ const roleSchema = z.strictObject(
       .describe(
         "Number of copies of the role, named ROLE-0, ROLE-1 and so on. For a range, the run starts with the minimum, and more join when there is room. Default: one, named as the role.",
       ),
-    ...fieldsSchema.omit({ name: true, budget: true, notify: true, after: true, providers: true, keep: true })
-      .shape,
+    ...fieldsSchema.omit({
+      name: true,
+      budget: true,
+      notify: true,
+      after: true,
+      providers: true,
+      keep: true,
+      perGpu: true,
+    }).shape,
     resources: fieldsSchema.shape.resources.partial().optional().describe("What each worker needs."),
   },
   "expected fields such as { command: python3 serve.py }",

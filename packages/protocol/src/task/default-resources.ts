@@ -43,14 +43,15 @@ export const roundDownResource = (kind: keyof WorkerSize, amount: number): numbe
 /**
  * Returns the default size of a worker with this many GPUs. If `machine` is given, the size stays within those GPUs' share
  * of it, because a larger share would cost more. `filledMiB`, the size of the worker's initial files, is added to the
- * disk.
+ * disk. `perGpu` jobs divide a GPU's share among them.
  */
-export function sizeForGpus(gpus: number, machine?: Machine, filledMiB = 0): WorkerSize {
+export function sizeForGpus(gpus: number, machine?: Machine, filledMiB = 0, perGpu = 1): WorkerSize {
+  const share = gpus / perGpu;
   return buildSize((kind) => {
-    const wanted = gpus * PREFERRED_SIZE_PER_GPU[kind] + (kind === "storageMiB" ? filledMiB : 0);
+    const wanted = share * PREFERRED_SIZE_PER_GPU[kind] + (kind === "storageMiB" ? filledMiB : 0);
     return roundDownResource(
       kind,
-      machine ? Math.min(wanted, (USABLE_FRACTION * machine[kind] * gpus) / machine.gpus) : wanted,
+      machine ? Math.min(wanted, (USABLE_FRACTION * machine[kind] * share) / machine.gpus) : wanted,
     );
   });
 }

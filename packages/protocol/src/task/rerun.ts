@@ -8,6 +8,7 @@ export const HOLD_SECONDS = 30;
 const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   image: ({ image }) => image,
   resources: ({ resources }) => resources,
+  perGpu: ({ perGpu = 1 }) => perGpu,
   workers: ({ workers, providers }) => [workers, providers ?? 1],
   roles: ({ group = null }) => group,
   grace: ({ longGrace = 0 }) => longGrace,

@@ -29,6 +29,7 @@ import {
   sharedFolderSchema,
   sharedPathSchema,
 } from "./shared-folders.ts";
+import { MAX_PER_GPU } from "./shared-gpu.ts";
 import { stopSignalSchema } from "./stop-signal.ts";
 
 /** Maximum size of a canonical spec, in bytes. */
@@ -106,6 +107,8 @@ const plaintextFields = {
   sharedPaths: z.array(sharedPathSchema).min(1).max(MAX_SHARED_PATHS).optional(),
   /** How long the node keeps the pods warm after the command ends, in seconds. If unset, they are not kept. */
   keep: count(MAX_KEEP_SECONDS).min(1).optional(),
+  /** The most jobs of the account that run on this one's GPU at a time. If unset, it has the GPU to itself. */
+  perGpu: count(MAX_PER_GPU).min(2).optional(),
   /** The host of the bucket for `checkpoints`. */
   bucketHost: z.string().min(1).max(255).optional(),
   /**
@@ -276,9 +279,19 @@ export const savingSeconds = ({ longGrace = 0 }: Pick<TaskSpec, "longGrace">): n
 export const handOverSeconds = (spec: Pick<TaskSpec, "longGrace">): number =>
   HAND_OVER_SECONDS + savingSeconds(spec);
 
+/**
+ * Returns how long a lease may go on after its command, in seconds: to keep the machine, or to pay for a shared GPU until a job
+ * that has only just started on it is done.
+ */
+export const standbySecondsOf = ({
+  duration,
+  keep,
+  perGpu,
+}: Pick<TaskSpec, "duration" | "keep" | "perGpu">): number => keep ?? (perGpu === undefined ? 0 : duration);
+
 /** Maximum duration of a task's leases, in seconds: the order's `duration`. */
-export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "longGrace">): number {
-  return spec.duration + (spec.keep ?? 0) + handOverSeconds(spec);
+export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "perGpu" | "longGrace">): number {
+  return spec.duration + standbySecondsOf(spec) + handOverSeconds(spec);
 }
 
 /** Parses a spec and verifies it against the order's digest. Unknown fields have no effect. */

@@ -167,6 +167,8 @@ export const channels = {
         interruptible: interruptibleSchema.optional(),
         /** The speed at which the node copies a checkpoint from a pod to its disk. Unset until it has measured that. */
         copyBytesPerSecond: z.int().min(1).optional(),
+        /** True if the task would join others of the account on a GPU. Its quote is then lower than this price. */
+        sharesGpu: z.boolean().optional(),
         hasQueue: refusalSchema.shape.hasQueue,
         alive: onlineNodesSchema,
         spareStorageMiB: preferredStorageSchema,

@@ -11,6 +11,8 @@ export type KnownEndReason =
   | "idle"
   | "drained"
   | "preempted"
+  | "displaced"
+  | "crowded"
   | "moved"
   | "lost"
   | "never-started"

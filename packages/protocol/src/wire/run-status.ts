@@ -8,6 +8,7 @@ import { address, count, hex32, hexBytes, openEnum, printable, unixSeconds } fro
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { MAX_JOBS, resultStatementSchema } from "../chain/result.ts";
+import { MAX_PER_GPU } from "../task/shared-gpu.ts";
 import { gpuThrottlingSchema, MAX_THROTTLING_REPORTS } from "./gpu-throttling.ts";
 import { siteLinkSchema } from "./sites.ts";
 
@@ -246,6 +247,8 @@ export const runStatusSchema = z.object({
    * from which that job pays, and `endsAt` the lease's end, both by the chain's clock.
    */
   handOver: z.object({ at: unixSeconds, endsAt: unixSeconds, isTaken: z.boolean() }).optional(),
+  /** The other leases on this one's GPU, for which it goes on paying after its own job. See the spec's `perGpu`. */
+  guests: z.array(leaseRefSchema).max(MAX_PER_GPU).optional(),
   /**
    * The state of a requested pause. `isSaved` means that `checkpoint` and `output` hold the commands' final files.
    * `wasKilled` means that the commands outlasted their grace period.

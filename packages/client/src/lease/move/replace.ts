@@ -28,6 +28,8 @@ export interface ReplaceOptions extends SuccessorOptions {
   readonly output?: Pick<ResultSink, "copy"> | undefined;
   /** @internal True if the old provider drained or preempted the run, and so has not failed. */
   readonly wasTakenBack?: boolean | undefined;
+  /** @internal True to ignore what the old lease has saved. */
+  readonly startsOver?: boolean | undefined;
 }
 
 /**
@@ -47,7 +49,9 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { bucket } = task;
   // A node that still answers may not have uploaded its last checkpoint yet.
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
-  const saved = await findSavedWork({ ...options, site, bucket, unasked, hasSucceeded: false });
+  const saved = options.startsOver
+    ? undefined
+    : await findSavedWork({ ...options, site, bucket, unasked, hasSucceeded: false });
   const plan = await planSuccessor(options, saved?.checkpointAt);
   // A lease that fails at once is still billed for its first minute.
   const { spec, limits, members, isBlameless, endedAt = Number.POSITIVE_INFINITY } = plan;

@@ -72,7 +72,7 @@ export function sizeRangeAt(
   const least = { ...minWorkerSize(spec, sizing), ...cuda };
   // The node may schedule the task on any machine type that fits, so use the smallest share.
   const shares = machines.map((machine) =>
-    sizeForGpus(resources.gpus, machine, initialDataMiBOf(spec, sizing)),
+    sizeForGpus(resources.gpus, machine, initialDataMiBOf(spec, sizing), spec.perGpu),
   );
   const usual = buildSize((kind) => {
     const share = Math.min(...shares.map((size) => size[kind]), sizing.before?.[kind] ?? Infinity);

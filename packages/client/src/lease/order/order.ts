@@ -173,7 +173,7 @@ async function buildOrderedLease(
     ...(inputs && { inputs }),
     ...(fit && { fit }),
     // A quote at another price may be for other machines than the offer was.
-    ...(gpu && ratePerHour === offer.ratePerHour && { gpu }),
+    ...(gpu && (ratePerHour === offer.ratePerHour || offer.sharesGpu) && { gpu }),
   };
 }
 

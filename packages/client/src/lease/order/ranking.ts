@@ -46,6 +46,7 @@ export function rankOffers(offers: readonly FoundOffer[], duration: number): Fou
       Number(lacksHosts(left)) - Number(lacksHosts(right)) ||
       Number(isLastResort(left)) - Number(isLastResort(right)) ||
       Number(hasFailedRecently(left)) - Number(hasFailedRecently(right)) ||
+      Number(right.sharesGpu ?? false) - Number(left.sharesGpu ?? false) ||
       byCost(left, right) ||
       right.workers - left.workers ||
       (right.keptBytes ?? 0) - (left.keptBytes ?? 0) ||
@@ -54,6 +55,7 @@ export function rankOffers(offers: readonly FoundOffer[], duration: number): Fou
   const [cheapest] = sorted;
   const warm = sorted.find((offer) => {
     if (cheapest === undefined || hasFailedRecently(offer) || offer.workers < cheapest.workers) return false;
+    if (cheapest.sharesGpu) return false;
     if (lacksHosts(offer) || isLastResort(offer)) return false;
     const saved = loadingSeconds((offer.keptBytes ?? 0) - (cheapest.keptBytes ?? 0));
     return (

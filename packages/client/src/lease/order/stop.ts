@@ -21,7 +21,7 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** How long a node may make no progress before the client sends the `stop` transaction. */
-const STALL_TIMEOUT_MS = 120_000;
+export const STALL_TIMEOUT_MS = 120_000;
 const POLL_MS = 1_000;
 const CHAIN_POLL_MS = 300;
 

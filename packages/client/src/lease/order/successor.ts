@@ -113,7 +113,7 @@ export async function planSuccessor(
       ? old.duration
       : Math.min(commandDeadlineOf(run, old, order) - doneAt, allowedSecondsOf(run, old, order));
   const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_DURATION_SECONDS, old.duration), left));
-  const { minProviders: _, ...same } = run.spec;
+  const { minProviders: _, perGpu: _perGpu, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
   const rest = run.leases.toSpliced(site, 1);
   // Other sites may be lost too. The new provider needs to reach only those that are still running.
@@ -139,11 +139,12 @@ export async function planSuccessor(
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   // Inherited files have other trees once they come from the user's copy.
-  const { inherits, runInputs } = task.spec;
+  const { inherits, runInputs, perGpu } = task.spec;
   return {
     spec: {
       ...spread,
       ...(inherits && runInputs && { runInputs }),
+      ...(perGpu && { perGpu }),
       duration,
       after: predecessorOf(run, old),
     },

@@ -152,8 +152,10 @@ export class LeaseWatch {
       if (!this.#mayMove) await copies.finish(this.#site, this.lease, status);
       const isWarm =
         status?.keepsUntil !== undefined && (run.spec === undefined || run.spec.keep !== undefined);
-      // Whether a held machine goes on is decided after the run's end is recorded.
-      if (!isWarm && status?.handOver === undefined) await this.#requireEnd();
+      const isHost =
+        status?.guests !== undefined && (run.spec === undefined || run.spec.perGpu !== undefined);
+      // Whether a held machine or a shared GPU goes on is decided after the run's end is recorded.
+      if (!isWarm && !isHost && status?.handOver === undefined) await this.#requireEnd();
     }
     const kind = this.#kind;
     if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", describeEnd(status));

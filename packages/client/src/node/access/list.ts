@@ -127,6 +127,7 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   resources: NOTHING,
   workers: NOTHING,
   providers: NOTHING,
+  perGpu: NOTHING,
   never: NOTHING,
   region: NOTHING,
   interruptible: NOTHING,

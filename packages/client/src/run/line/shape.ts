@@ -23,7 +23,7 @@ export function shapeOf(record: RunRecord): string {
   const { spec, sizing, choice, rateCap } = task;
   return JSON.stringify([
     [consumer, trial?.replica && [trial.sweepId, trial.replica.role]],
-    [spec.resources, sizing, spec.workers, spec.minWorkers, spec.providers, spec.minProviders],
+    [spec.resources, spec.perGpu, sizing, spec.workers, spec.minWorkers, spec.providers, spec.minProviders],
     [spec.image, spec.network, spec.sharedPaths, spec.volumes, spec.inherits?.run],
     [choice, rateCap, terms?.ratePerHour, chosenBudgetOf(record)?.toString()],
   ]);

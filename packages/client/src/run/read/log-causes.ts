@@ -1,5 +1,5 @@
 import { packageProviding } from "@dekuper/project/packages";
-import type { TaskSpec } from "@dekuper/protocol";
+import { GPU_MEMORY_ERROR, type TaskSpec } from "@dekuper/protocol";
 import type { Incident } from "../../model/incidents.ts";
 import { type HostEvidence, type HostShortage, hostShortageAt, refusedHostShortage } from "./host-causes.ts";
 import { lastErrorIn, OWN_NOTE } from "./last-error.ts";
@@ -67,7 +67,7 @@ export function findShortage(evidence: Evidence): Shortage | SharedMemoryShortag
   const setup = observed.isSetup ? ({ kind: "setup" } as const) : undefined;
   const orSetup = (host: HostShortage | undefined) => (host?.kind === "host" ? host : (setup ?? host));
   for (const line of lines.toReversed()) {
-    if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
+    if (GPU_MEMORY_ERROR.test(line)) return { kind: "gpu-memory" };
     if (NO_GPU_ERROR.test(line)) return { kind: "gpu" };
     if (SHARED_MEMORY_ERROR.test(line)) return { kind: "shm" };
     const [, module] = MISSING_MODULE_ERROR.exec(line) ?? [];

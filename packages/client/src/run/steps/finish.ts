@@ -29,6 +29,7 @@ import { judgeEnd } from "../../model/verdict.ts";
 import type { Delivery } from "../host.ts";
 import { mayShareMachine } from "../machines/fit.ts";
 import { heldMachinesOf } from "../machines/held-machines.ts";
+import { awaitGuests } from "../machines/shared-gpu.ts";
 import { isPassingDeliveryError } from "../plan.ts";
 import {
   isLaunchedHere,
@@ -311,6 +312,7 @@ export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Pr
   // A controller's copy is only a spare: the user fetches the result from the run's provider.
   const isSpare = record.controller?.isHere && error?.code === "DISK_FULL";
   const problem = record.isDelivered || isSpare ? undefined : error?.message;
+  await awaitGuests(context);
   await checkVolumes(context);
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))

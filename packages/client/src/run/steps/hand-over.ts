@@ -6,6 +6,7 @@ import { stopRun } from "../../lease/order/stop.ts";
 import { leaseAt } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { type HeldMachine, heldMachinesOf } from "../machines/held-machines.ts";
+import { releaseSharedGpu } from "../machines/shared-gpu.ts";
 import { findNextJob, isHoldingMachine } from "../machines/succession.ts";
 import { requireStage, stopRequestOf } from "../record.ts";
 import { orderOptionsFor, type StepContext } from "./context.ts";
@@ -15,7 +16,9 @@ export async function handOver(context: StepContext): Promise<void> {
   const { account, access, record, signal } = context;
   const isTaken = (await heldMachinesOf(account).passOn(record.id, signal)) || (await hasNextJob(context));
   const lease = leaseAt(requireStage("launched", record).run, 0);
-  if (!isTaken) await stopRun({ ...access, run: { leases: [{ ...lease, job: lease.job ?? 1 }] }, signal });
+  const job = { ...lease, job: lease.job ?? 1 };
+  if (!isTaken && record.run?.spec.perGpu) await releaseSharedGpu(context, job);
+  else if (!isTaken) await stopRun({ ...access, run: { leases: [job] }, signal });
   await context.update((now) => {
     const { handOver, ...run } = requireStage("launched", now).run;
     return { ...now, run: isTaken && handOver ? { ...run, handOver: { ...handOver, isTaken } } : run };

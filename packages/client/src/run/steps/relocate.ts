@@ -6,12 +6,20 @@ import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
-import { type EndKind, hasMissedKey, isTakenBack, TAKEN_BACK_WAIT_SECONDS } from "../../model/ends.ts";
+import {
+  END_RULES,
+  type EndKind,
+  hasMissedKey,
+  isDueToSharing,
+  isTakenBack,
+  TAKEN_BACK_WAIT_SECONDS,
+} from "../../model/ends.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { budgetOf } from "../budget.ts";
 import { withoutRefusedNodes } from "../consent/at-order.ts";
+import { withSharingOf } from "../machines/shared-gpu.ts";
 import { fetchControllerCopies } from "../managed/held.ts";
 import { type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
@@ -60,7 +68,7 @@ async function prepareRelocation(
   const record = await account.reveal(context.record);
   const stored = await withoutRefusedNodes(context, await restoreTask(account, record, signal));
   const inheriting = await inheritFiles(context, stored, await requirePredecessor(context));
-  const task = await inheriting.attach(inheriting.task);
+  const task = withSharingOf(record, await inheriting.attach(inheriting.task));
   const own = requireStage("launched", record).run;
   // An order that was adopted from the chain does not list its inputs.
   const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));
@@ -109,9 +117,14 @@ export async function replaceLostProvider(
   });
   const { files = [], edited = [] } = (await output?.copy?.()) ?? {};
   const isOwn = (rank = 0) => run.leases.length === 1 || ranksOfSite(run.spec, site).includes(rank);
+  const { kind } = record.vacancies[leaseKey(leaseAt(run, site))] ?? {};
+  const wasTakenBack = isTakenBack(kind);
+  // The files of a failed command would only be in the way of its repeat.
+  const startsOver =
+    kind === "crowded" && !hasOwnCheckpoint && watch?.sites[site]?.status?.checkpoint === undefined;
   const hasFiles =
-    files.some(({ origin }) => isOwn(origin?.rank)) || task.restore?.outputs.some(Boolean) === true;
-  const wasTakenBack = isTakenBack(record.vacancies[leaseKey(leaseAt(run, site))]?.kind);
+    (!startsOver && files.some(({ origin }) => isOwn(origin?.rank))) ||
+    task.restore?.outputs.some(Boolean) === true;
   if (isFirstTry) {
     const hasCheckpoint = hasOwnCheckpoint || task.restore?.checkpoints.flat().some(Boolean);
     const from = hasCheckpoint
@@ -120,17 +133,19 @@ export async function replaceLostProvider(
         ? ""
         : " from the beginning";
     const loss = hasMissedKey(watch?.sites[site]?.status) ? "did not get the task's key in time" : "is lost";
+    const cause = isDueToSharing(kind) ? `${END_RULES[kind].words} ` : "";
+    const when = kind === "crowded" ? "on a GPU of its own" : "when a provider is free";
     emitMessage(
       context,
       wasTakenBack
-        ? `The run continues${from} when a provider is free.`
+        ? `${cause}The run continues${from} ${when}.`
         : `${run.leases[site]?.provider} ${loss}. The run continues${from} at another provider.`,
     );
     if (edited.length > 0)
       emitMessage(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
   }
   const options = orderOptionsFor(context, "replace", task, () => requireNoNewerRun(context));
-  const replaced = await replaceRun({ ...options, run, site, checkpoints, output, wasTakenBack });
+  const replaced = await replaceRun({ ...options, run, site, checkpoints, output, wasTakenBack, startsOver });
   await context.update((now) => ({ ...now, pending: undefined }));
   const lease = leaseAt(replaced, site);
   if (hasFiles) emitMessage(context, describeRestoredFiles(lease));

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { findOffers, isSameWork, warningsOf, whyNotKept } from "@dekuper/client";
 import {
@@ -103,6 +103,16 @@ describe("what a task with GPUs leaves out", () => {
     deepEqual([found.size, found.warnings, found.requests], [[64, 256, 800], [], 1]);
     equal(found.spec.output.maxBytes, 800 * 2 ** 30);
     deepEqual(sizeIn((await taskOf("gpu: 8x H100")).spec), [64, 256, 800]);
+  });
+
+  it("is divided among the jobs on a GPU, which only tasks with a single one can share", async () => {
+    const found = await search("gpu: H100\nperGpu: 4", { machines: [LARGE] });
+    deepEqual([found.size, found.warnings], [[2, 8, 25], []]);
+    deepEqual((await search("gpu: H100\nperGpu: 4", { machines: [SMALL] })).size, [1, 3, 10]);
+    equal((await taskOf("gpu: 2\nperGpu: 1")).spec.perGpu, undefined);
+    await rejects(taskOf("perGpu: 2"), /perGpu.*expected 1 in a task with no GPU/);
+    await rejects(taskOf("gpu: 2\nperGpu: 2"), /expected 1 in a task with 2 GPUs/);
+    await rejects(taskOf("gpu: 1\nworkers: 2\nperGpu: 2"), /with several workers/);
   });
 
   it("makes one GPU cost its list price, on large, tiny and mixed machines", async () => {
