@@ -28,6 +28,7 @@ const PHASE_LABELS: Readonly<Record<RunPhase, string>> = {
 export const WARNING_NOTICES: readonly string[] = [
   "money-short",
   "failing",
+  "alert",
   "not-copied",
   "unreadable",
   "draining",

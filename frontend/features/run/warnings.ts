@@ -30,8 +30,11 @@ export function statusWarningsOf({ run, view, spec, isSimulated, token, now }: F
       case "gpu-unused":
         if (isSimulated) return [];
         return isRecipe ? "The run trains without its GPU. Move it to another provider." : UNUSED_GPU_WARNING;
+      case "began-again":
+      case "provider-disk-full":
+        return []; // the supervisor reports these
       default:
-        return kind === "gpu-throttled" ? message : []; // the supervisor reports the others
+        return message;
     }
   });
   const idle = idleSeconds(usage, now);

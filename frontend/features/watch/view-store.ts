@@ -48,7 +48,15 @@ const METRICS_INTERVAL_MS = 1_000;
 const USAGE_POLL_INTERVAL_MS = 10_000;
 const RETRY_DELAY_MS = 5_000;
 /** The page derives these from the run's status, so that they last only as long as their cause. */
-const NOTICES_SHOWN_ELSEWHERE = ["restarted", "gpu-unused", "gpu-throttled", "snapshot-overdue", "slow-copy"];
+const NOTICES_SHOWN_ELSEWHERE = [
+  "alert",
+  "alert-cleared",
+  "restarted",
+  "gpu-unused",
+  "gpu-throttled",
+  "snapshot-overdue",
+  "slow-copy",
+];
 /** Replaces the notices whose advice is about a script, which a recipe's user does not have. */
 const RECIPE_NOTICES: Readonly<Record<string, string>> = {
   "began-again": "The training has begun again, although it had saved its progress.",

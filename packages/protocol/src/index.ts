@@ -391,6 +391,7 @@ export {
   tooLargeError,
 } from "./task-file/task-file.ts";
 export { toleratedAbsenceSeconds } from "./wire/absence.ts";
+export { type Alert, joinAlerts } from "./wire/alerts.ts";
 export {
   BUCKET_SLOTS,
   type BucketGrant,

@@ -1,7 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
 import type { UnfetchedResult } from "@dekuper/client/internal/results";
 import { formatCount } from "@dekuper/client/internal/tasks";
-import { type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
+import { type Alert, type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
 import { isInstalled } from "../../base/optional-packages.ts";
 import type { CommandContext } from "../../context/context.ts";
@@ -23,7 +23,7 @@ import { printStrandedRuns } from "../../runs/unattended.ts";
 import { fetchCommandsFor, printUnfetched, unfetchedJson } from "../../runs/unfetched.ts";
 import { localMarketHandlerLoader } from "../plugins.ts";
 
-type ActiveRun = RunOverview & { readonly gpu: string | undefined };
+type ActiveRun = RunOverview & { readonly gpu: string | undefined; readonly alerts?: readonly Alert[] };
 
 interface ActiveRuns {
   readonly runs: readonly ActiveRun[];
@@ -35,6 +35,8 @@ interface ActiveRuns {
 
 /** How many of the newest runs to search for unfetched results, besides all that are unfinished or managed. */
 const SEARCHED_RUNS = 50;
+/** A silent provider must not hold the command up. */
+const ALERTS_TIMEOUT_MS = 3_000;
 const NO_LOCAL_MARKET = { isRunning: false, providers: [], parts: [] };
 
 /** `dekuper status`: shows the local market, if there is one, the active runs and the unfetched results. The exit code is about the local market only. */
@@ -47,7 +49,7 @@ export const status: Handler<{ state?: string }> = async (context, args, options
   return {
     json: {
       ...market,
-      runs: problem ? null : runs.map(runJson),
+      runs: problem ? null : runs.map((run) => ({ ...runJson(run), alerts: run.alerts })),
       unfetched: unfetched.map(unfetchedJson),
       problem: problem?.toJSON() ?? null,
     },
@@ -90,10 +92,14 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
     const active = listed.filter(
       ({ isActive, phase, conditions }) => isActive || (phase === "delivering" && conditions.length > 0),
     );
-    const runs = active.map(async (run) => ({
-      ...run,
-      gpu: waitingSweepOf(run) ? undefined : (await rentedGpusOf(session, run)).gpu,
-    }));
+    const runs = active.map(async (run) => {
+      const reader = session.dekuper.read(run, AbortSignal.timeout(ALERTS_TIMEOUT_MS));
+      const [rented, alerts] = await Promise.all([
+        waitingSweepOf(run) ? undefined : rentedGpusOf(session, run),
+        run.phase === "running" ? reader.alerts() : [],
+      ]);
+      return { ...run, gpu: rented?.gpu, alerts };
+    });
     const unfetched = await session.dekuper.findUnfetched(listed, context.signal);
     return { runs: await Promise.all(runs), unfetched, token: session.token };
   } catch (problem) {
@@ -149,6 +155,12 @@ export function printActiveRuns(out: Terminal, runs: readonly ActiveRun[], token
   out.line(
     `You are paying ${out.bold(formatMoney(total, token))} an hour${controllers.size > 0 ? ", including controllers" : ""}.`,
   );
-  for (const run of runs) printConditions(out, run, withAllowancePrefix(run));
+  for (const run of runs) {
+    printConditions(out, run, withAllowancePrefix(run));
+    for (const { message } of run.alerts ?? []) {
+      out.line();
+      out.warningParagraph(`${withAllowancePrefix(run)}: ${message}`);
+    }
+  }
   printStrandedRuns(out, runs);
 }

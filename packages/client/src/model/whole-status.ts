@@ -1,4 +1,4 @@
-import { type Outcome, type ResultStatement, type RunStatus, runPhases } from "@dekuper/protocol";
+import { joinAlerts, type Outcome, type ResultStatement, type RunStatus, runPhases } from "@dekuper/protocol";
 
 /**
  * Outcomes in order of precedence: the first that any site reports is the run's outcome. An unknown outcome outranks them
@@ -37,6 +37,7 @@ export function mergeSiteStatuses(
   const results = known.flatMap((status) => status.result ?? []);
   const left = known.find((status) => status.left !== undefined)?.left;
   const ended = decidingStatusOf(known)?.ended;
+  const alerts = joinAlerts(known.flatMap((status) => status.alerts ?? []));
   const isOver = phase === "over";
   return {
     phase,
@@ -46,6 +47,7 @@ export function mergeSiteStatuses(
     ...(of("lastLogAt").length > 0 && { lastLogAt: Math.max(...of("lastLogAt")) }),
     ...(of("fundedUntil").length > 0 && { fundedUntil: Math.min(...of("fundedUntil")) }),
     ...(of("drainAt").length > 0 && { drainAt: Math.min(...of("drainAt")) }),
+    ...(alerts.length > 0 && { alerts }),
     ...(traffic.length > 0 && {
       traffic: {
         sent: traffic.reduce((sum, { sent }) => sum + sent, 0),

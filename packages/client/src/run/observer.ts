@@ -92,6 +92,8 @@ export class RunObserver {
       if (event.kind === "notice") this.#health.log(event.words);
       if (event.kind === "notice" && event.notice === "money-short")
         this.#health.notifySoon({ event: event.notice, words: event.words });
+      if (event.kind === "notice" && (event.notice === "alert" || event.notice === "alert-cleared"))
+        this.#health.notifySoon({ event: event.notice, words: event.words, alert: event.alert });
       if (event.kind === "checkpoint")
         this.#hasDroppedResumed ||= await dropSupersededCheckpoints(account, record);
     });

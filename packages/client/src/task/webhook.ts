@@ -1,17 +1,27 @@
-import { DekuperError, msg, subject } from "@dekuper/protocol";
+import { type Alert, DekuperError, msg, subject } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import type { Condition } from "../model/conditions.ts";
 
 /** The payload sent to a webhook. */
 export interface RunNotification {
-  readonly event: "ended" | "failed" | "money-short" | "disk-full" | "failing" | "recovered";
+  readonly event:
+    | "ended"
+    | "failed"
+    | "money-short"
+    | "disk-full"
+    | "failing"
+    | "recovered"
+    | "alert"
+    | "alert-cleared";
   readonly name: string;
   readonly taskId: Hex;
   /** A human-readable, one-sentence message. */
   readonly words: string;
   /** What has begun or ceased to fail. */
   readonly condition?: Condition | undefined;
+  /** What a provider has found wrong with the training. */
+  readonly alert?: Alert | undefined;
 }
 
 const REQUEST_TIMEOUT_MS = 10_000;

@@ -9,6 +9,7 @@ import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { MAX_JOBS, resultStatementSchema } from "../chain/result.ts";
 import { MAX_PER_GPU } from "../task/shared-gpu.ts";
+import { alertSchema, MAX_ALERTS } from "./alerts.ts";
 import { gpuThrottlingSchema, MAX_THROTTLING_REPORTS } from "./gpu-throttling.ts";
 import { siteLinkSchema } from "./sites.ts";
 
@@ -207,6 +208,8 @@ export const runStatusSchema = z.object({
   isInSetup: z.boolean().optional(),
   /** True if this attempt's steps advance although the first worker has not used its GPUs. Unset if that is unknown. */
   isGpuUnused: z.boolean().optional(),
+  /** What is wrong with the training, as far as this node can observe it. */
+  alerts: z.array(alertSchema).max(MAX_ALERTS).optional(),
   /** The first few running workers whose GPUs have a lowered power limit or are too hot, by their rank in the lease. */
   throttledGpus: z
     .array(gpuThrottlingSchema.extend({ rank: count(MAX_WORKERS - 1) }))

@@ -11,6 +11,7 @@ import { isOwnRun, leaseAt, leaseKey, type NodeLeaseRef, type Run, withProgress 
 import { isDistrust } from "../../model/trust.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { offerTaskKey } from "../order/hand-over.ts";
+import { AlertNotices } from "./alert-notices.ts";
 import { BalanceWatch } from "./balance-watch.ts";
 import { RunCopier } from "./copies.ts";
 import { isStatusUnknown, wasPolled } from "./lease-health.ts";
@@ -31,6 +32,7 @@ export class RunWatch implements RunWatchContext {
   run: RunWatchOptions["run"];
   readonly #closed = new AbortController();
   readonly #alarm: Alarm;
+  readonly #alerts = new AlertNotices();
   readonly #money: BalanceWatch;
   readonly #watches: LeaseWatch[];
   /** Identifies the newest delivery of the key to each site. It supersedes the earlier ones. */
@@ -135,7 +137,11 @@ export class RunWatch implements RunWatchContext {
   async onAsked(_site: number, isNew: boolean): Promise<void> {
     const sites = this.#statuses;
     const status = mergeSiteStatuses(sites);
-    if (isNew && status !== undefined) await this.emit({ kind: "status", status, sites });
+    if (isNew && status !== undefined) {
+      const notices = this.#alerts.next(status);
+      await this.emit({ kind: "status", status, sites });
+      for (const notice of notices) await this.emit(notice);
+    }
     this.#alarm.ring();
     this.options.duties.reportSlowRetries();
     if (sites.every((one) => one?.phase === "ending" || one?.phase === "over"))

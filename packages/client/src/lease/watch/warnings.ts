@@ -4,6 +4,7 @@ import {
   describeThrottling,
   formatBytes,
   formatSeconds,
+  joinAlerts,
   MAX_LONG_GRACE_SECONDS,
   type Message,
   msg,
@@ -101,6 +102,8 @@ export function warningsOfSites(
   statuses: readonly (RunStatus | undefined)[],
 ): { readonly kind: string; readonly message: string }[] {
   const kinds = new Map<string | undefined, string>();
+  for (const { kind, message } of joinAlerts(statuses.flatMap((status) => status?.alerts ?? [])))
+    kinds.set(message, kind);
   const textOf = (message: Message | undefined): string | undefined => message && plainText(message);
   for (const [site, status] of statuses.entries()) {
     if (status === undefined) continue;

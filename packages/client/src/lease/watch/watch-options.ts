@@ -1,4 +1,4 @@
-import type { EndReason, Message, RunStatus } from "@dekuper/protocol";
+import type { Alert, EndReason, Message, RunStatus } from "@dekuper/protocol";
 import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
@@ -31,6 +31,8 @@ export type RunEvent =
       /** @internal The structure of `words`, if they mention a command or a setting. */
       readonly parts?: Message;
       readonly condition?: Condition;
+      /** Set for the notices `alert` and `alert-cleared`. */
+      readonly alert?: Alert;
     }
   /** The last event: the run is over and no longer costs anything. */
   | {
@@ -50,6 +52,8 @@ export type Notice =
   | "moving"
   | "failing"
   | "recovered"
+  | "alert"
+  | "alert-cleared"
   | "not-copied"
   | "disk-full"
   | "copied"

@@ -29,7 +29,7 @@ import { MAX_LOG_ENTRIES, withLogEntries } from "./run-log.ts";
 /** How long a notification about an active run is retried. */
 const WEBHOOK_PATIENCE_MS = 900_000;
 
-type News = Pick<RunNotification, "event" | "words" | "condition">;
+type News = Pick<RunNotification, "event" | "words" | "condition" | "alert">;
 type RecordChange = (record: RunRecord) => RunRecord;
 
 export class HealthReporter {

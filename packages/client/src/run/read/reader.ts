@@ -6,7 +6,15 @@
  * other machines too, creates no record, and never becomes a run's supervisor.
  */
 
-import { DekuperError, isDekuperError, jobRefOf, type RunNote, type RunStatus } from "@dekuper/protocol";
+import {
+  type Alert,
+  DekuperError,
+  isDekuperError,
+  jobRefOf,
+  joinAlerts,
+  type RunNote,
+  type RunStatus,
+} from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchIncidents } from "../../data/fetch-incidents.ts";
@@ -94,6 +102,16 @@ export class RunReader {
   async status(): Promise<RunStatus | undefined> {
     return mergeSiteStatuses(
       await Promise.all(this.run.leases.map((lease) => askStatus(this.access.links, lease, this.#signal))),
+    );
+  }
+
+  /** Returns what is wrong with the training, according to the providers that answer. */
+  async alerts(): Promise<Alert[]> {
+    const answers = await Promise.allSettled(
+      this.run.leases.map((lease) => askStatus(this.access.links, lease, this.#signal)),
+    );
+    return joinAlerts(
+      answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value.alerts) || []),
     );
   }
 

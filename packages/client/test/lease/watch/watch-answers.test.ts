@@ -134,3 +134,19 @@ it("watchRun warns once of a copy that outlasts the grace period, and names a lo
     1,
   );
 });
+
+it("watchRun reports each alert when it begins, when it clears, and when it returns", async (context) => {
+  const healthy = { ...running, lastLogAt: Math.floor(Date.now() / 1000) + 3_600 };
+  const alerted = (message: string) => ({
+    ...healthy,
+    alerts: [{ kind: "of-a-newer-release", since: 1, message }],
+  });
+  const answers = [healthy, alerted("One."), alerted("Two."), healthy, alerted("Three."), over];
+  const { events } = await watchAnHour(context, answers);
+  deepEqual(
+    events.flatMap((one) =>
+      one.kind === "notice" && one.alert ? `${one.notice}: ${one.alert.message}` : [],
+    ),
+    ["alert: One.", "alert-cleared: One.", "alert: Three."],
+  );
+});
