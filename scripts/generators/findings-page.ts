@@ -2,6 +2,8 @@ import { FINDING_RULES } from "../../packages/protocol/src/findings/kinds.ts";
 import type { FindingRule } from "../../packages/protocol/src/findings/rule.ts";
 import { type GeneratedFile, pageHeader } from "./generated-file.ts";
 
+const CONSEQUENCE_LABELS = { ask: "question", refuse: "refusal", end: "end of the run" } as const;
+
 export const findingsPage: GeneratedFile = {
   path: "docs/reference/findings.md",
   render: () => `${pageHeader("Findings", "packages/protocol/src/findings/")}
@@ -18,22 +20,28 @@ The SDK has the options \`allow\` and \`confirmFindings\`, Python has \`allow\`,
 
 A task file may allow these itself, as in \`allow: [sweep-not-read]\`.
 
-${table("task")}
+${table(({ about, consequence }) => about === "task" && consequence !== "end")}
+
+## While a run trains
+
+The provider finds these by itself, also while your machine is off. Allow them in the same ways, and it only warns.
+
+${table(({ consequence }) => consequence === "end")}
 
 ## About access
 
 Only the user who launches the task can allow these.
 
-${table("access")}
+${table(({ about }) => about === "access")}
 `,
 };
 
-function table(subject: FindingRule["about"]): string {
+function table(isListed: (rule: FindingRule) => boolean): string {
   const rows = Object.entries(FINDING_RULES)
-    .filter(([, { about }]) => about === subject)
+    .filter(([, rule]) => isListed(rule))
     .map(
       ([kind, { consequence, summary }]) =>
-        `| \`${kind}\` | ${consequence === "ask" ? "question" : "refusal"} | ${summary} |`,
+        `| \`${kind}\` | ${CONSEQUENCE_LABELS[consequence]} | ${summary} |`,
     );
   return ["| Kind | Consequence | What was found |", "| --- | --- | --- |", ...rows].join("\n");
 }

@@ -11,6 +11,8 @@ const REPLACING_FLAGS = {
   workers: ({ workers }) => workers !== undefined,
   image: hasOwnImage,
   signal: ({ signal }) => signal !== undefined,
+  idle: ({ idle }) => idle !== undefined,
+  retries: ({ retries }) => retries !== undefined,
 } satisfies Record<string, (role: Role) => boolean>;
 
 type ReplacingFlag = keyof typeof REPLACING_FLAGS;

@@ -14,13 +14,14 @@ import {
 } from "@dekuper/protocol";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
-const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after"] as const;
+const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after", "idle"] as const;
 
 export interface SettingFlags
   extends Readonly<
     Partial<Record<(typeof RESOURCE_FLAGS | typeof TASK_FIELD_FLAGS)[number], string | undefined>>
   > {
   readonly perGpu?: string | undefined;
+  readonly retries?: string | undefined;
   /** Hosts to add to the task's egress allowlist, `network`. */
   readonly allowHost?: readonly string[] | undefined;
   /** Paths to add to the task's `inputs`, relative to the working directory. */
@@ -36,6 +37,7 @@ export function settingFlagsToArgs(flags: SettingFlags): string[] {
       return value === undefined ? [] : [`--${name}`, shellQuote(value)];
     }),
     ...(flags.perGpu === undefined ? [] : ["--per-gpu", shellQuote(flags.perGpu)]),
+    ...(flags.retries === undefined ? [] : ["--retries", shellQuote(flags.retries)]),
     ...(flags.allowHost ?? []).flatMap((host) => ["--allow-host", shellQuote(host)]),
     ...(flags.input ?? []).flatMap((path) => ["--input", shellQuote(path)]),
     ...(flags.excludeOutput ?? []).flatMap((pattern) => ["--exclude-output", shellQuote(pattern)]),
@@ -73,6 +75,9 @@ export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: str
     ...given(TASK_FIELD_FLAGS, shape),
     ...(flags.perGpu !== undefined && {
       perGpu: parseFlagWithSchema("per-gpu", Number(flags.perGpu), shape.perGpu, flags.perGpu),
+    }),
+    ...(flags.retries !== undefined && {
+      retries: parseFlagWithSchema("retries", Number(flags.retries), shape.retries, flags.retries),
     }),
     resources: {
       ...(isWithout ? withoutGpus : file.resources),

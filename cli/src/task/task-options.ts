@@ -88,6 +88,8 @@ export const taskOptions = [
     "--signal <signal>",
     "signal on which the command saves, such as INT; USR1@5m comes 5m before the time limit",
   ],
+  ["--retries <count>", "restart a failed command this many times, with the files that it has saved"],
+  ["--idle <time>", "stop the run if its log is silent for this long, such as 30m"],
   "Managed runs:",
   [
     "--managed",

@@ -63,6 +63,11 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     shards: spec.ownShards && "own",
     finalCheckpoint: spec.skipsFinalCheckpoint && "skip",
     idle: formatDurationField(spec.idle),
+    retries: spec.retries,
+    minUtilization: spec.minUtilization && {
+      percent: spec.minUtilization.percent,
+      window: formatDurationField(spec.minUtilization.seconds),
+    },
     keep: formatDurationField(spec.keep),
     output:
       maxBytes === storageMiB * 2 ** 20

@@ -40,6 +40,8 @@ export function isSameSpec(left: Work, right: Work): boolean {
     // A run that was launched without it does the same work.
     isStrict: _strict,
     perGpu: _perGpu,
+    retries: _retries,
+    minUtilization: _utilization,
     // These follow from what the lab shares today.
     sharedFolders: _folders,
     sharedPaths: _paths,

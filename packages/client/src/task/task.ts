@@ -255,6 +255,13 @@ export async function prepareTask(
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
     ...(signal && { signal }),
     idle: parseOrDefault(file.idle, parseSeconds, 0),
+    ...(file.retries && { retries: file.retries }),
+    ...(file.minUtilization && {
+      minUtilization: {
+        percent: file.minUtilization.percent,
+        seconds: parseSeconds(file.minUtilization.window),
+      },
+    }),
     inputBytes,
     ...sizes,
     ...(file.network === undefined ? {} : { network: file.network }),

@@ -21,7 +21,7 @@ import { ROLE_NAME_PATTERN, type TaskGroup } from "../task/group.ts";
 import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
 import { MAX_PER_GPU } from "../task/shared-gpu.ts";
-import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
+import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RETRIES, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { parseStopSignal } from "../task/stop-signal.ts";
 import { templateNames } from "../task/templates.ts";
 import { inputSchema } from "./input.ts";
@@ -72,6 +72,8 @@ const NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const INVALID_VOLUMES_MESSAGE =
   "expected lower-case names with their folders, such as { data: /data }; files of your machine go under inputs";
 const INVALID_PER_GPU_MESSAGE = `expected a number of jobs from 1 to ${MAX_PER_GPU}`;
+const INVALID_RETRIES_MESSAGE = `expected a number of restarts from 0 to ${MAX_RETRIES}`;
+const INVALID_PERCENT_MESSAGE = "expected a percentage from 1 to 100, such as 10";
 const INVALID_NODE_MESSAGE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
 const nodeAddressesSchema = z
   .array(
@@ -401,6 +403,30 @@ const fieldsSchema = z.strictObject({
     .describe(
       "Stops the task if its log is silent for this long, also while your machine is off. With several providers, all logs must be silent. Default: never.",
     ),
+  retries: z
+    .int(INVALID_RETRIES_MESSAGE)
+    .min(0, INVALID_RETRIES_MESSAGE)
+    .max(MAX_RETRIES, INVALID_RETRIES_MESSAGE)
+    .optional()
+    .meta({ examples: [2] })
+    .describe(
+      "Restarts a failed command this many times, with the files that it has saved, wherever they are. A restart after a new save in `CHECKPOINT_DIR` needs none. Default: 0.",
+    ),
+  minUtilization: z
+    .strictObject(
+      {
+        percent: z
+          .int(INVALID_PERCENT_MESSAGE)
+          .min(1, INVALID_PERCENT_MESSAGE)
+          .max(100, INVALID_PERCENT_MESSAGE)
+          .meta({ examples: [10] })
+          .describe("The load that each GPU must reach."),
+        window: durationSchema(MAX_RUN_SECONDS, "30m").describe("How long a GPU may stay below it."),
+      },
+      "expected { percent: 10, window: 30m }",
+    )
+    .optional()
+    .describe("Saves and stops the run if one of its GPUs stays below a load. Default: no minimum."),
   allow: z
     .array(
       z
@@ -413,7 +439,7 @@ const fieldsSchema = z.strictObject({
     )
     .optional()
     .meta({ examples: [["sweep-not-read"]] })
-    .describe("The kinds of [finding](findings.md) that do not stop this task's launch."),
+    .describe("The kinds of [finding](findings.md) that do not stop this task."),
 });
 
 const roleSchema = z.strictObject(

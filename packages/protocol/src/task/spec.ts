@@ -44,6 +44,9 @@ export const MAX_RUN_SECONDS = 30 * 86_400;
 /** Maximum time that a node keeps idle pods warm for the next run, in seconds. */
 export const MAX_KEEP_SECONDS = 86_400;
 
+/** The most restarts after a crash that a task can ask for. */
+export const MAX_RETRIES = 100;
+
 /** Environment variables that the node sets. Tasks must not set them. */
 export const RESERVED_ENV =
   /^(NNODES|NODE_RANK|MASTER_ADDR|MASTER_PORT|NODE_IPS|ATTEMPT|CHECKPOINT_DIR|PET_.*|NVIDIA_VISIBLE_DEVICES|DEKUPER_.*)$/;
@@ -161,6 +164,13 @@ const specFieldsSchema = passthroughObject({
    * the run.
    */
   idle: count(MAX_RUN_SECONDS),
+  /** How often a failed command restarts from its snapshot, beyond the restarts that a new checkpoint earns it. */
+  retries: count(MAX_RETRIES).min(1).optional(),
+  /** The node stops the run once one of its GPUs has been less busy than `percent` for `seconds`. */
+  minUtilization: passthroughObject({
+    percent: count(100).min(1),
+    seconds: count(MAX_RUN_SECONDS).min(1),
+  }).optional(),
   output: passthroughObject({
     /** Maximum size of the output of each worker, in bytes. */
     maxBytes: count(2 ** 50).min(1),

@@ -142,6 +142,8 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   prepaid: NOTHING,
   rate: NOTHING,
   idle: NOTHING,
+  retries: NOTHING,
+  minUtilization: NOTHING,
   /** The schema refuses the kinds about access. */
   allow: NOTHING,
 };

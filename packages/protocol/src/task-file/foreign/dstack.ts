@@ -19,9 +19,9 @@ export const DSTACK_ENV_EXPORTS = [
 ].join("; ");
 
 const TASK_FIELD_SUPPORT = {
-  read: "type name image nvcc commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria spot_policy",
+  read: "type name image nvcc commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria spot_policy retry utilization_policy",
   ignored:
-    "python shell retry backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
+    "python shell backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
   refused: {
     privileged: "runs no privileged container",
     docker: "runs no Docker inside a task",
@@ -30,6 +30,8 @@ const TASK_FIELD_SUPPORT = {
     schedule: "starts a task at once",
   },
 };
+/** dstack sets no limit to the number of retries. */
+const RETRIES = 3;
 const GPU_FIELD_SUPPORT = { read: "vendor name count memory total_memory compute_capability", ignored: "" };
 const UNSUPPORTED_TYPE_LABELS: Readonly<Record<string, string>> = {
   service: "service",
@@ -112,13 +114,14 @@ export function fromDstack(task: YamlFields, to: Translation, exports = ""): Yam
   const rate = total > 0 ? `${Number(total.toFixed(6))}` : task.max_price;
   const variables = `${DSTACK_ENV_EXPORTS.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}${exports}`;
   const image = task.image == null ? undefined : String(task.image);
-  const duration =
-    task.max_duration === "off" ? undefined : task.max_duration?.toString().replace(/^\d+$/, "$&s");
+  const duration = task.max_duration === "off" ? undefined : withSeconds(task.max_duration);
   return {
     name: task.name,
     workers: task.nodes,
     interruptible: acceptsSpot(task.spot_policy, to),
     rate,
+    retries: retriesOf(task.retry, to),
+    minUtilization: minUtilizationOf(to.fieldsAt("utilization_policy", task.utilization_policy)),
     resources: {
       ...resources,
       ...(capability != null && { capability: toArray(capability).join(".") }),
@@ -126,6 +129,24 @@ export function fromDstack(task: YamlFields, to: Translation, exports = ""): Yam
     },
     ...to.finish({ variables, run: run.join("\n"), image }),
   };
+}
+
+/** A duration without a unit is in seconds. */
+const withSeconds = (duration: unknown): string | undefined => duration?.toString().replace(/^\d+$/, "$&s");
+
+/** Reads `retry`. Only its event `error` needs a setting: a run always outlives an interruption. */
+function retriesOf(retry: unknown, to: Translation): number | undefined {
+  const isOnError = isYamlFields(retry)
+    ? retry.on_events == null || toArray(retry.on_events).includes("error")
+    : /^(true|yes|on)$/i.test(String(retry));
+  if (!isOnError) return undefined;
+  to.notes.push(`retry: a failed command restarts ${RETRIES} times, unless you set \`retries\`.`);
+  return RETRIES;
+}
+
+function minUtilizationOf({ min_gpu_utilization, time_window }: YamlFields): YamlFields | undefined {
+  const percent = Number(min_gpu_utilization ?? 0);
+  return percent === 0 ? undefined : { percent, window: withSeconds(time_window) };
 }
 
 function acceptsSpot(policy: unknown, to: Translation): boolean | undefined {

@@ -1,3 +1,4 @@
+import { MAX_RETRIES } from "../../task/spec.ts";
 import {
   type Accelerator,
   gitInputUrl,
@@ -23,9 +24,8 @@ const TASK_FIELD_SUPPORT = {
   },
 };
 const RESOURCE_FIELD_SUPPORT = {
-  read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports use_spot",
-  ignored:
-    "infra cloud region zone spot_recovery job_recovery disk_tier network_tier labels autostop priority",
+  read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports use_spot job_recovery spot_recovery",
+  ignored: "infra cloud region zone disk_tier network_tier labels autostop priority",
   refused: { accelerator_args: "has no TPUs" },
 };
 
@@ -98,9 +98,21 @@ export function fromSkyPilot(
     name: task.name,
     workers: task.num_nodes,
     interruptible: acceptsSpot([first, ...choices], to),
+    retries: retriesOf(first.job_recovery ?? first.spot_recovery, to),
     resources,
     ...to.finish({ variables, setup, run, image: imageOf(first.image_id, to) }),
   };
+}
+
+/** Reads `job_recovery`. A plain string is only a strategy for choosing the next region. */
+function retriesOf(recovery: unknown, to: Translation): number | undefined {
+  if (!isYamlFields(recovery)) return undefined;
+  if (recovery.recover_on_exit_codes != null)
+    to.notes.push("recover_on_exit_codes: all exit codes count towards max_restarts_on_errors alike.");
+  if (recovery.max_restarts_on_errors == null) return undefined;
+  const restarts = Number(recovery.max_restarts_on_errors);
+  if (restarts > MAX_RETRIES) to.notes.push(`max_restarts_on_errors: at most ${MAX_RETRIES}.`);
+  return Math.min(restarts, MAX_RETRIES);
 }
 
 /** Tells whether any of a task's alternatives sets `use_spot`. Returns undefined if none has the field. */

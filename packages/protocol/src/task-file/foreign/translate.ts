@@ -36,6 +36,8 @@ const DEKUPER_ONLY_FIELDS = [
   "rate",
   "prepaid",
   "idle",
+  "retries",
+  "allow",
   "only",
   "never",
   "login",
@@ -101,9 +103,10 @@ const foreignFieldsOf = (fields: YamlFields): YamlFields =>
 
 const dekuperFieldsOf = (fields: YamlFields): YamlFields =>
   Object.fromEntries(
-    DEKUPER_ONLY_FIELDS.flatMap((name) =>
-      fields[name] == null ? [] : [[name, fields[name] === "true" || fields[name]]],
-    ),
+    DEKUPER_ONLY_FIELDS.flatMap((name) => {
+      const value = fields[name];
+      return value == null ? [] : [[name, name === "retries" ? Number(value) : value === "true" || value]];
+    }),
   );
 
 /**

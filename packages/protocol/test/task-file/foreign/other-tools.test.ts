@@ -163,6 +163,52 @@ it("what Dekuper cannot do is refused in a sentence that names it", () => {
     assert.throws(task, { code: "TASK_FILE_INVALID", message });
 });
 
+describe("restarts after a crash", () => {
+  it("are SkyPilot's max_restarts_on_errors, and a strategy alone asks for none", () => {
+    const recoveries = [
+      "{ max_restarts_on_errors: 2, strategy: FAILOVER }",
+      "{ strategy: FAILOVER }",
+      "FAILOVER",
+    ];
+    const files = recoveries.map((recovery) => sky(`resources: { job_recovery: ${recovery} }`));
+    assert.deepEqual(
+      files.map(({ retries, translated }) => [retries, translated?.notes]),
+      [2, undefined, undefined].map((retries) => [retries, []]),
+    );
+    const { retries, translated } = sky(
+      "resources: { job_recovery: { max_restarts_on_errors: 999, recover_on_exit_codes: [33] } }",
+    );
+    assert.deepEqual([retries, translated?.notes.length], [100, 2]);
+    assert.throws(
+      () => sky("resources: { job_recovery: { max_restarts_on_errors: many } }"),
+      /restarts from 0/,
+    );
+  });
+
+  it("follow dstack's retry if it covers errors, unless the file names their number", () => {
+    const policies = [
+      "true",
+      "{ duration: 2h }",
+      "{ on_events: [no-capacity, error] }",
+      "true\nretries: 7",
+      "{ on_events: [no-capacity, interruption] }",
+      "false",
+    ];
+    assert.deepEqual(
+      policies.map((policy) => dstack(`retry: ${policy}`).retries),
+      [3, 3, 3, 7, undefined, undefined],
+    );
+  });
+});
+
+it("turns dstack's utilization_policy into a minimum, unless no GPU can miss it", () => {
+  const minimumOf = (fields: string) => dstack(`utilization_policy: { ${fields} }`).minUtilization;
+  assert.deepEqual(minimumOf("min_gpu_utilization: 10, time_window: 1h"), { percent: 10, window: "1h" });
+  assert.deepEqual(minimumOf("min_gpu_utilization: 5, time_window: 600"), { percent: 5, window: "600s" });
+  assert.equal(minimumOf("min_gpu_utilization: 0, time_window: 1h"), undefined);
+  assert.throws(() => minimumOf("min_gpu_utilization: 10"), /window/);
+});
+
 describe("spot machines", () => {
   it("make a task of SkyPilot interruptible, also as one of its alternatives", () => {
     const resources = [

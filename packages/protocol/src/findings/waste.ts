@@ -1,0 +1,30 @@
+import type { FindingRules } from "./rule.ts";
+
+/** What a provider finds while a run trains. */
+export const WASTE_FINDINGS = {
+  diverged: {
+    consequence: "end",
+    about: "task",
+    isInPod: true,
+    summary: "The training loss was NaN or infinite when the command ended. The run counts as failed.",
+  },
+  "began-again": {
+    consequence: "end",
+    about: "task",
+    isInPod: true,
+    summary:
+      "A restarted script began again at its first step, and can no longer finish in its time. It saves and stops.",
+  },
+  "gpu-unused": {
+    consequence: "end",
+    about: "task",
+    isInPod: true,
+    summary: "The script has logged training steps for 30 minutes without using a GPU. It saves and stops.",
+  },
+} as const satisfies FindingRules;
+
+export type WasteKind = keyof typeof WASTE_FINDINGS;
+
+/** Tells whether the user has allowed a kind of finding for the task with these variables. */
+export const isWasteAllowed = (env: Readonly<Record<string, string>>, kind: WasteKind): boolean =>
+  env.ALLOWED_FINDINGS?.split(",").includes(kind) ?? false;
