@@ -17,11 +17,7 @@ HERE = Path(__file__).parent
 TEXTS = [f'Grüße <b>&</b> "{n}"\nend' for n in range(12)]
 LABELS = ["bad", "good"]
 
-about = {
-    "huggingface": json.dumps(
-        {"info": {"features": {"label": {"names": LABELS, "_type": "ClassLabel"}}}}
-    )
-}
+about = {"huggingface": json.dumps({"info": {"features": {"label": {"names": LABELS, "_type": "ClassLabel"}}}})}
 labels = [n % 2 for n in range(12)]
 table = pa.table(
     {"text": TEXTS, "label": labels, "id": [2**60 + n for n in range(12)]},
@@ -38,9 +34,7 @@ for codec in ("snappy", "zstd"):
 
 png = min((HERE.parent / "images").glob("*.png")).read_bytes()
 images = [{"bytes": png + bytes([n]), "path": None} for n in range(12)]
-pq.write_table(
-    pa.table({"img": images, "label": labels}, metadata=about), HERE / "images.parquet"
-)
+pq.write_table(pa.table({"img": images, "label": labels}, metadata=about), HERE / "images.parquet")
 
 # XlsxWriter shares its texts, as Excel does.
 with xlsxwriter.Workbook(HERE / "shared.xlsx") as book:
@@ -50,12 +44,8 @@ with xlsxwriter.Workbook(HERE / "shared.xlsx") as book:
     sheet.write_row(2, 0, ["text", "code", "day", "share", "label"])
     formats = [book.add_format({"num_format": code}) for code in ("000", 14, "0%")]
     for n, text in enumerate(TEXTS):
-        sheet.write_rich_string(
-            3 + n, 0, text[:3], book.add_format({"bold": True}), text[3:]
-        )
-        for column, value in enumerate(
-            [7, datetime.date(2024, 2, 1), 0.125] if n == 0 else []
-        ):
+        sheet.write_rich_string(3 + n, 0, text[:3], book.add_format({"bold": True}), text[3:])
+        for column, value in enumerate([7, datetime.date(2024, 2, 1), 0.125] if n == 0 else []):
             sheet.write(3 + n, 1 + column, value, formats[column])
         sheet.write_formula(3 + n, 4, f'="{LABELS[n % 2]}"', None, LABELS[n % 2])
 
@@ -66,9 +56,7 @@ for n, text in enumerate(TEXTS):
 plain.save(HERE / "headerless.xlsx")
 
 # Each writer gets the same three sheets. "Tickets" unpacks to over a megabyte.
-TICKETS = pd.DataFrame(
-    {"text": [f"Ticket {n}" for n in range(10_000)], "label": LABELS * 5_000}
-)
+TICKETS = pd.DataFrame({"text": [f"Ticket {n}" for n in range(10_000)], "label": LABELS * 5_000})
 SHOWN = [
     (datetime.date(2024, 2, 1), "dd.mm.yyyy"),
     (datetime.datetime(2024, 2, 1, 9, 30), "yyyy-mm-dd hh:mm"),
@@ -87,12 +75,8 @@ TRAPS = ["bad", None, None, "good", '=IF(1>0,"good","bad")', "=NA()", "good"]
 for engine in ("openpyxl", "xlsxwriter"):
     with pd.ExcelWriter(HERE / f"{engine}.xlsx", engine=engine) as writer:
         TICKETS.to_excel(writer, sheet_name="Tickets", index=False)
-        TICKETS[:7].assign(label=TRAPS).to_excel(
-            writer, sheet_name="Traps", index=False
-        )
-        pd.DataFrame(columns=["shown"]).to_excel(
-            writer, sheet_name="Formats", index=False
-        )
+        TICKETS[:7].assign(label=TRAPS).to_excel(writer, sheet_name="Traps", index=False)
+        pd.DataFrame(columns=["shown"]).to_excel(writer, sheet_name="Formats", index=False)
         traps, shown = writer.sheets["Traps"], writer.sheets["Formats"]
         if engine == "openpyxl":
             traps.merge_cells("B2:B4")
@@ -103,9 +87,7 @@ for engine in ("openpyxl", "xlsxwriter"):
             traps.merge_range("B2:B4", "bad")
             traps.set_row(4, options={"hidden": True})
             for n, (content, code) in enumerate(SHOWN):
-                shown.write(
-                    1 + n, 0, content, writer.book.add_format({"num_format": code})
-                )
+                shown.write(1 + n, 0, content, writer.book.add_format({"num_format": code}))
 
 with tempfile.TemporaryDirectory() as folder:
     convert = [
@@ -116,13 +98,9 @@ with tempfile.TemporaryDirectory() as folder:
         "xlsx",
     ]
     subprocess.run([*convert, "--outdir", folder, HERE / "openpyxl.xlsx"], check=True)
-    (HERE / "libreoffice.xlsx").write_bytes(
-        (Path(folder) / "openpyxl.xlsx").read_bytes()
-    )
+    (HERE / "libreoffice.xlsx").write_bytes((Path(folder) / "openpyxl.xlsx").read_bytes())
 
-TICKETS.astype({"label": "category"}).to_parquet(
-    HERE / "pandas.parquet", compression="zstd", row_group_size=4_000
-)
+TICKETS.astype({"label": "category"}).to_parquet(HERE / "pandas.parquet", compression="zstd", row_group_size=4_000)
 
 MORNING = datetime.datetime(2024, 2, 1, 9, 30)
 TYPED = {
@@ -141,7 +119,5 @@ TYPED = {
     "list": ([{"score": 4.7}, None], pa.list_(pa.struct({"score": pa.float32()}))),
     "map": ([("a", 0.1)], pa.map_(pa.string(), pa.float32())),
 }
-typed = pa.table(
-    {name: pa.array([content, None], kind) for name, (content, kind) in TYPED.items()}
-)
+typed = pa.table({name: pa.array([content, None], kind) for name, (content, kind) in TYPED.items()})
 pq.write_table(typed, HERE / "types.parquet")
