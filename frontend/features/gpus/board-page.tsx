@@ -1,5 +1,5 @@
 import type { MarketNode } from "@dekuper/client/internal/market";
-import { type Board, type BoardGap, gpuLabelOf } from "@dekuper/client/internal/offers";
+import { type Board, type BoardGap, describeLoad, gpuLabelOf } from "@dekuper/client/internal/offers";
 import { formatSeconds } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import type { Address } from "viem";
@@ -108,6 +108,7 @@ function InUse({ board, nodeName }: { board: Board; nodeName: NodeName }) {
             { title: "Member", cell: who },
             { title: "Workstation", cell: ({ node }) => nodeName(node) },
             { title: "GPUs", cell: ({ gpus }) => gpus, isNumeric: true },
+            { title: "Load", cell: (lease) => describeLoad(lease, Date.now() / 1000) ?? "–" },
             { title: "Since", cell: ({ since }) => <Time at={since} />, isOptional: true },
             { title: "Free by", cell: ({ endsAt }) => timeOrDash(endsAt) },
           ]}

@@ -93,6 +93,13 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "How many small controllers of managed runs pay only for their vCPU, and not for a share of their machine's GPUs.",
     ),
+  releaseIdleAfter: z
+    .int()
+    .min(0)
+    .default(1_800)
+    .describe(
+      "Seconds without load or input after which a shell or notebook is warned, if a run in the queue could start on its GPUs. A sixth of that time later, it is saved and released. 0: never.",
+    ),
   nodeSelector: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
     .default({})

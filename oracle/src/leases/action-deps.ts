@@ -14,6 +14,7 @@ import type { MachineHolds } from "./machine-holds.ts";
 import type { CopyProgress } from "./progress/copy-progress.ts";
 import type { SnapshotScheduler } from "./snapshots.ts";
 import type { TaskDataStore } from "./task-data.ts";
+import type { WasteWatch } from "./waste/waste-watch.ts";
 
 export interface LeaseActionDeps {
   readonly deployment: Deployment;
@@ -32,6 +33,7 @@ export interface LeaseActionDeps {
   readonly snapshots: SnapshotScheduler;
   readonly progress: Pick<CopyProgress, "note">;
   readonly volumes: LeaseVolumes;
+  readonly waste: Pick<WasteWatch, "hasDiverged">;
   /** Fires when the daemon stops. It ends the background work of actions. */
   readonly signal: AbortSignal;
 }

@@ -91,6 +91,8 @@ export class LeaseActions {
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
       case "fallBack":
         return journal.recordFallback(record, this.now());
+      case "retry":
+        return journal.recordRetry(record, this.now());
       case "seal":
         await this.interruptSupersededCopies(context, signal);
         if (context.seen !== undefined) {
@@ -168,6 +170,7 @@ export class LeaseActions {
         const spec = await taskData.spec(record, secrets);
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
         await taskData.requireTrees(secrets);
+        if (spec.retries !== undefined) journal.recordRetryLimit(record, spec.retries);
         const { checkpoint: bundle } = secrets;
         const checkpoint =
           bundle && (await taskData.treesOf(bundle, secrets)).filter((root) => root !== undefined);
@@ -193,7 +196,7 @@ export class LeaseActions {
           ],
           ...(checkpoint === undefined ? {} : { checkpoint, savedBy }),
           outputs,
-          notice: record.fallbackAttempt === attempt ? SNAPSHOT_FALLBACK_NOTICE : undefined,
+          notice: record.fallbackAttempt === attempt ? SNAPSHOT_FALLBACK_NOTICE : retryNoticeOf(record),
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs every worker that was ordered. A restart may continue with those that remain.
@@ -323,6 +326,11 @@ function initialBundlesToRestore(
   // A snapshot taken with fewer workers may lack the output of the other ranks.
   return fewestOf(envelope) < envelope.workers ? { output: key.output } : {};
 }
+
+const retryNoticeOf = ({ retries, attempt }: LeaseRecord): string | undefined =>
+  retries?.attempt === attempt
+    ? `The command failed, and starts again with its saved files: retry ${retries.used} of ${retries.limit}.`
+    : undefined;
 
 function restartCauseOf(seen: LeaseObservation | undefined): RestartCause {
   if (seen?.stage === "running") return "worker-back";

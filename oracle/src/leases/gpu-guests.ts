@@ -28,7 +28,7 @@ export interface GpuGuestsDeps {
 }
 
 /** These end only the host's own job. After any other stop, somebody waits for the billing to end or for the GPU. */
-const STOPS_OF_ONE_JOB: readonly StopCause[] = ["idle", "disk-full", "displaced", "crowded"];
+const STOPS_OF_ONE_JOB: readonly StopCause[] = ["idle", "waste", "disk-full", "displaced", "crowded"];
 /** How much of a log's end is searched for the error. A launcher's own traceback may follow it. */
 const LOG_TAIL_BYTES = 16 * 1024;
 

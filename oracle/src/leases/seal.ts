@@ -1,4 +1,4 @@
-import type { Envelope } from "@dekuper/protocol";
+import { type Envelope, isWasteAllowed } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import { inputPinPrefix, isUploadPin, resultPinPrefix } from "../storage/chunks/pins.ts";
@@ -34,8 +34,12 @@ export async function storeAndSignResult(
   const { run = ended } = journal.find(record) ?? {};
   // An unreadable spec must not cost the run its result.
   const spec = await deps.taskData.spec(record, key).catch(() => undefined);
+  const judged = (): EndedRun =>
+    spec !== undefined && !isWasteAllowed(spec.env, "diverged") && deps.waste.hasDiverged(record)
+      ? { ...run, hasDiverged: true }
+      : run;
   const skipsCheckpoint =
-    spec?.skipsFinalCheckpoint === true && outcomeOf(run, record.stopCause) === "Success";
+    spec?.skipsFinalCheckpoint === true && outcomeOf(judged(), record.stopCause) === "Success";
   const output = await snapshots.last(record, podRanksOf(seen), limit, { skipsCheckpoint });
   await deps.volumes.save(record, podRanksOf(seen)[0], limit);
   const resultOf = async (rank: number) => {
@@ -61,7 +65,8 @@ export async function storeAndSignResult(
     },
   );
   await blobs.sync(pin);
-  const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
+  // Only now has all of the log been read.
+  const result = await signResult({ ...record, inputs: key.inputs }, judged(), delivery, deps);
   const wait = podsWait?.();
   // Inputs that are encrypted with this job's own key are of no use to the next, and would pile up.
   const hasOwnInputs = key.inputs !== undefined && !key.volumes?.some(({ folder }) => folder === "inputs");

@@ -21,12 +21,16 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
   private readonly driver: SessionDriver;
   private readonly runs: Pick<RunService, "find">;
   private readonly chunkServer: Pick<ChunkServer, "route">;
+  private readonly onCommand: ((lease: LeaseRef) => void) | undefined;
 
+  /** `onCommand` is called when a consumer starts a shell or ssh session. */
   constructor(
     driver: SessionDriver,
     runs: Pick<RunService, "find">,
     chunkServer: Pick<ChunkServer, "route">,
+    onCommand?: (lease: LeaseRef) => void,
   ) {
+    this.onCommand = onCommand;
     this.chunkServer = chunkServer;
     this.driver = driver;
     this.runs = runs;
@@ -40,6 +44,7 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
       caller,
       target.isAgain ? undefined : "WRONG_STATE",
     );
+    if (!target.isAgain) this.onCommand?.(key);
     return this.driver.join(key, rank, target, caller.signal);
   }
 
@@ -50,6 +55,7 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
 
   async ssh({ rank, ...lease }: RequestOf<"ssh">, caller: Caller): Promise<AnswerOf<"ssh">> {
     const key = this.running(lease, rank, caller, "WRONG_STATE");
+    this.onCommand?.(key);
     const route = await this.driver.admitSsh?.(key, rank, caller.signal);
     if (route === undefined)
       throw new DekuperError("PORT_CLOSED", "The node has no direct way to this worker.");

@@ -39,6 +39,7 @@ import type { CopyProgress } from "./progress/copy-progress.ts";
 import { StallTimeout } from "./progress/silence.ts";
 import type { UsageMeter } from "./progress/usage-meter.ts";
 import type { SnapshotScheduler } from "./snapshots.ts";
+import type { WasteWatch } from "./waste/waste-watch.ts";
 
 export interface LeaseReconcilerDeps {
   readonly reader: Pick<ChainReader, "now">;
@@ -50,6 +51,7 @@ export interface LeaseReconcilerDeps {
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
   readonly guests: Pick<GpuGuests, "review" | "factsOf" | "forget">;
+  readonly waste: Pick<WasteWatch, "review" | "forget" | "settled">;
   readonly keyWaits: Pick<KeyWaits, "silentFor" | "forget">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly usage: Pick<UsageMeter, "consider" | "forget" | "settled">;
@@ -96,7 +98,7 @@ export class LeaseReconciler {
     for (const lease of leases) {
       const met = this.meet(lease, this.deps.chain.of(lease));
       if (!met.steps.has("hired")) continue;
-      const record = this.deps.guests.review(this.reclaim(met));
+      const record = this.deps.waste.review(this.deps.guests.review(this.reclaim(met)));
       const { links, cluster, chain, idle } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
       idle.consider(record, cluster.find(record), signal);
@@ -130,6 +132,7 @@ export class LeaseReconciler {
       links?.settled(),
       idle.settled(),
       usage.settled(),
+      this.deps.waste.settled(),
     ]);
   }
 
@@ -199,7 +202,7 @@ export class LeaseReconciler {
     this.attend(record, facts, signal);
     const seen = cluster.find(record);
     // A restart needs the attempt's last training step on record, even if a lost worker cut the attempt short.
-    const isRestart = plan.kind === "act" && ["restart", "fallBack"].includes(plan.action.kind);
+    const isRestart = plan.kind === "act" && ["restart", "fallBack", "retry"].includes(plan.action.kind);
     this.deps.times.consider(
       record,
       isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
@@ -223,6 +226,7 @@ export class LeaseReconciler {
       this.deps.guests.forget(record);
       this.deps.times.forget(record);
       this.deps.usage.forget(record);
+      this.deps.waste.forget(record);
       links?.forget(record);
       this.warned.delete(leaseName(record));
       log.info({ taskId, index }, "lease-over");

@@ -26,6 +26,8 @@ export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "fr
   readonly ordered?: ReadonlySet<string>;
   readonly expiries?: readonly LeaseExpiry[];
   readonly freeOn?: ClusterCapacity["freeOn"];
+  /** Returns the capacity that there would be if some leases were over. */
+  readonly without?: (leases: readonly LeaseRef[]) => Pick<SellableCapacity, "free" | "expiries">;
 };
 
 /** How long to cache the cluster's capacity, in milliseconds. */
@@ -84,6 +86,12 @@ export class Capacity {
       ...(freeOn && { freeOn }),
       ordered: new Set(ordered.map(leaseName)),
       expiries: this.expiries(ordered, freeWithout),
+      ...(freeWithout && {
+        without: (gone) => ({
+          free: freeWithout(gone),
+          expiries: this.expiries(ordered, (ended) => freeWithout([...gone, ...ended])),
+        }),
+      }),
     };
   }
 

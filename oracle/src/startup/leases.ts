@@ -14,6 +14,7 @@ import { LeaseVolumes } from "../leases/lease-volumes.ts";
 import { LogCapture } from "../leases/log-capture.ts";
 import { LeaseLoop } from "../leases/loop.ts";
 import { MachineHolds } from "../leases/machine-holds.ts";
+import { secondsToTimeLimit } from "../leases/plan/run.ts";
 import { slowCopyOf } from "../leases/plan/slow-copy.ts";
 import { AttemptTimes } from "../leases/progress/attempt-times.ts";
 import { CopyProgress } from "../leases/progress/copy-progress.ts";
@@ -27,6 +28,7 @@ import { SnapshotScheduler } from "../leases/snapshots.ts";
 import { LeaseReconciler } from "../leases/steps.ts";
 import { TaskDataStore } from "../leases/task-data.ts";
 import { runCleanupLoop } from "../leases/upkeep.ts";
+import { WasteWatch } from "../leases/waste/waste-watch.ts";
 import { drainDeadlineOf } from "../offers/availability/drain.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { MarketServices } from "./market.ts";
@@ -56,6 +58,7 @@ export function runLeases(
   readonly buckets: Buckets;
   readonly progress: CopyProgress;
   readonly usage: UsageMeter;
+  readonly waste: WasteWatch;
   saveForShutdown(options: ShutdownOptions): Promise<void>;
 } {
   const { config, network, node, state, log, life } = base;
@@ -79,7 +82,19 @@ export function runLeases(
     signal,
   };
   const times = new AttemptTimes(journal, base.clock);
-  const throttling = new ThrottlingWatch(shared);
+  const taskData = new TaskDataStore(blobs);
+  const waste: WasteWatch = new WasteWatch({
+    ...shared,
+    taskData,
+    times,
+    secondsLeft: (record, duration) =>
+      secondsToTimeLimit(record, leases.termsOf(record), duration, chain.reader.now()),
+    hasRealGpus: () => capacity.hasSimulatedGpus === false,
+    releaseAfter: config.releaseIdleAfter,
+    wantedOf: (idle) => runQueue.wantedOf(idle),
+  });
+  runQueue.useOf = (record) => waste.useOf(record);
+  const throttling = new ThrottlingWatch({ ...shared, onSample: (...sample) => waste.note(...sample) });
   base.health.throttlingInLeases = () => throttling.byMachine();
   const usage = new UsageMeter({ ...shared, throttling });
   let line: BucketTransport | undefined;
@@ -95,7 +110,10 @@ export function runLeases(
   const logs = new LogCapture({
     driver,
     logs: state.logs,
-    onBytes: (of, bytes) => of.rank === 0 && times.read(of, bytes),
+    onBytes: (of, bytes) => {
+      if (of.rank === 0) times.read(of, bytes);
+      waste.read(of, of.rank, bytes);
+    },
     onFailure: (of, error) => log.warn({ ...of, error: errorFields(error) }, "log-capture-broke"),
   });
   life.onStop(() => logs.stop());
@@ -109,7 +127,6 @@ export function runLeases(
         slowCopyOf(copy, lease.envelope, lease.isInterruptible ? config.maxNotice : undefined),
       ),
   });
-  const taskData = new TaskDataStore(blobs);
   const volumes = new LeaseVolumes({
     ...shared,
     volumes: state.volumes,
@@ -121,7 +138,16 @@ export function runLeases(
   const leases = new ChainView({ ...shared, newLeases });
   chain.gas.termsOf = (lease) => leases.termsOf(lease);
   const guests = new GpuGuests({ ...shared, hosts: gpuHosts, chain: leases, logs });
-  const actions = new LeaseActions({ ...shared, logs, guests, taskData, downloads, snapshots, volumes });
+  const actions = new LeaseActions({
+    ...shared,
+    logs,
+    guests,
+    taskData,
+    downloads,
+    snapshots,
+    volumes,
+    waste,
+  });
   const idle = new IdleWatch({
     ...shared,
     taskData,
@@ -134,6 +160,7 @@ export function runLeases(
     ...shared,
     guests,
     keyWaits,
+    waste,
     chain: leases,
     actions,
     idle,
@@ -185,7 +212,9 @@ export function runLeases(
       const throttledGpus = throttling.of(record);
       const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));
       const others = guests.of(record).slice(-MAX_PER_GPU); // finished ones may still be leaving
+      const alerts = [...waste.alertsOf(record)];
       return {
+        ...(alerts.length > 0 && { alerts }),
         ...(others.length > 0 && { guests: others }),
         ...(isOnCpu && { isGpuUnused: true }),
         ...(throttledGpus.length > 0 && { throttledGpus }),
@@ -205,6 +234,7 @@ export function runLeases(
     buckets,
     progress,
     usage,
+    waste,
     saveForShutdown: (options) =>
       saveForShutdown({ ...asked, isWatched: (lease) => runs.isWatched(lease) }, options),
     reruns: new RerunService({ ...asked, runs, guests, runQueue, wake: () => loop.wake() }),

@@ -33,7 +33,7 @@ export async function startPeerService(
   { queue, directory }: ChainServices,
   { driver }: ClusterServices,
   market: MarketServices,
-  { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
+  { runs, reruns, buckets, progress, usage, waste }: ReturnType<typeof runLeases>,
   links: NodeMesh | undefined,
   owner: OwnerService,
   dialPolicy: DialPolicy,
@@ -46,7 +46,7 @@ export async function startPeerService(
   const count: IncrementPeerCounter = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
   const parts = await startChunkServer({ host, port, store: blobs, policy: readPolicy, count });
-  const sessions = new WorkerSessions(driver, runs, parts);
+  const sessions = new WorkerSessions(driver, runs, parts, (lease) => waste.noteSession(lease));
   const tags = new TagResolver({
     clock,
     imageHosts: config.imageHosts,

@@ -159,6 +159,7 @@ export { domainOf } from "./chain/typed-data.ts";
 export { FINDING_RULES, findingRuleOf } from "./findings/kinds.ts";
 export type { FindingRule } from "./findings/rule.ts";
 export { aboutPath, invalidFieldError, type TaskWarning, taskWarning } from "./findings/task-problems.ts";
+export { isWasteAllowed } from "./findings/waste.ts";
 export { voucherOf } from "./older-formats/vouchers.ts";
 export {
   type DeliveryProof,
@@ -236,7 +237,7 @@ export {
 export { type CapabilityRange, formatCapability, hasCapability, parseCapability } from "./task/capability.ts";
 export { thinned } from "./task/curves/curves.ts";
 export { curveNamed, findCurves, isCurveFile, tidyCurves } from "./task/curves/libraries.ts";
-export { LogCurves } from "./task/curves/log.ts";
+export { LogCurves, lossesInLine } from "./task/curves/log.ts";
 export {
   buildSize,
   DEFAULT_CPU_TASK_SIZE,
@@ -506,6 +507,7 @@ export {
 export { directHost, type PartServerWay } from "./wire/part-server.ts";
 export { PROTOCOL } from "./wire/protocol-number.ts";
 export {
+  type GpuUse,
   MAX_TICKETS,
   type QueuedRun,
   type RunningLease,
@@ -519,6 +521,7 @@ export {
   type AttemptTime,
   type BundleInfo,
   type EndReason,
+  FROM_SCRATCH_FRACTION,
   isAbsent,
   type JobRef,
   jobRefOf,

@@ -13,6 +13,7 @@ type GPU struct {
 	LoadPercent      int64  `json:"loadPercent"`
 	MemoryBytes      int64  `json:"memoryBytes"`
 	MemoryLimitBytes int64  `json:"memoryLimitBytes"`
+	IsLoadUnknown    bool   `json:"isLoadUnknown,omitempty"` // The driver prints [N/A].
 	Limits
 }
 
@@ -44,6 +45,7 @@ func parseGPUs(text string) []GPU {
 		if cells := strings.Split(line, ", "); len(cells) == 4 {
 			gpus = append(gpus, GPU{
 				Name: cells[0], LoadPercent: number(cells[1]), MemoryBytes: number(cells[2]) << 20, MemoryLimitBytes: number(cells[3]) << 20,
+				IsLoadUnknown: strings.HasPrefix(cells[1], "["),
 			})
 		}
 	}

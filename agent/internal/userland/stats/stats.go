@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -18,13 +19,14 @@ type Stats struct {
 	MemoryBytes      int64 `json:"memoryBytes,omitempty"`
 	MemoryLimitBytes int64 `json:"memoryLimitBytes,omitempty"`
 	DiskBytes        int64 `json:"diskBytes,omitempty"`
+	InputAt          int64 `json:"inputAt,omitempty"` // Unix milliseconds of the last input to a terminal.
 	GPUs             []GPU `json:"gpus,omitempty"`
 }
 
 // Write writes the container's figures as one line of JSON. Counting the files on its disk can take seconds.
 // root is the folder under which /sys lies.
 func Write(out io.Writer, root string, withDisk bool) error {
-	now := Stats{At: time.Now().UnixMilli(), GPUs: readGPUs()}
+	now := Stats{At: time.Now().UnixMilli(), GPUs: readGPUs(), InputAt: lastInput(root + "/dev/pts")}
 	now.readGroup(root + "/sys/fs/cgroup")
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err == nil && withDisk {
 		now.DiskBytes = diskUse(volumes(string(mounts)))
@@ -49,6 +51,19 @@ func (s *Stats) readGroup(dir string) {
 	if limit := number(file("memory/memory.limit_in_bytes")); limit < 1<<60 { // Higher values mean that there is no limit.
 		s.MemoryLimitBytes = limit
 	}
+}
+
+// lastInput returns the latest access time of the terminals in a folder, as `w` does. The kernel sets it when a
+// program reads what the user has typed, whether that came through a shell, ssh or a notebook.
+func lastInput(dir string) (millis int64) {
+	terminals, _ := filepath.Glob(filepath.Join(dir, "[0-9]*"))
+	for _, path := range terminals {
+		var stat syscall.Stat_t
+		if syscall.Stat(path, &stat) == nil {
+			millis = max(millis, stat.Atim.Sec*1000)
+		}
+	}
+	return millis
 }
 
 // field returns the number that follows a name, or 0 if the text does not have the name.

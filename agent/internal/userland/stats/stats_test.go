@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 )
 
 func TestBothVersionsOfControlGroupsAreRead(t *testing.T) {
@@ -33,6 +34,18 @@ func TestBothVersionsOfControlGroupsAreRead(t *testing.T) {
 	}
 }
 
+func TestInputIsTheLatestReadFromATerminalAndNotItsOutput(t *testing.T) {
+	dir := t.TempDir()
+	for name, readAt := range map[string]int64{"0": 100, "12": 300, "ptmx": 900} {
+		path := filepath.Join(dir, name)
+		os.WriteFile(path, nil, 0o600)
+		os.Chtimes(path, time.Unix(readAt, 0), time.Unix(500, 0))
+	}
+	if got := lastInput(dir); got != 300_000 {
+		t.Errorf("got %d", got)
+	}
+}
+
 func TestVolumesAreThePodsOwnOnDisk(t *testing.T) {
 	const mounts = `1 2 0:1 / / ro - overlay overlay rw
 3 1 8:1 /kubelet/pods/9/volumes/kubernetes.io~empty-dir/bin /dekuper/bin ro - ext4 /dev/sda1 rw
@@ -47,7 +60,7 @@ func TestVolumesAreThePodsOwnOnDisk(t *testing.T) {
 
 func TestGPUsAreReadFromNvidiaSmi(t *testing.T) {
 	got := parseGPUs("NVIDIA H200, 87, 1024, 143771\nNVIDIA H200, [N/A], 0, 143771\n")
-	wanted := []GPU{{"NVIDIA H200", 87, 1 << 30, 143771 << 20, Limits{}}, {"NVIDIA H200", 0, 0, 143771 << 20, Limits{}}}
+	wanted := []GPU{{"NVIDIA H200", 87, 1 << 30, 143771 << 20, false, Limits{}}, {"NVIDIA H200", 0, 0, 143771 << 20, true, Limits{}}}
 	if !reflect.DeepEqual(got, wanted) {
 		t.Errorf("got %+v, wanted %+v", got, wanted)
 	}

@@ -1,6 +1,6 @@
 /** The part of `dekuper gpus` that only a lab has: who uses its GPUs, and who waits for them. */
 
-import type { Board, BoardGap } from "@dekuper/client/internal/offers";
+import { type Board, type BoardGap, describeLoad } from "@dekuper/client/internal/offers";
 import type { Address } from "viem";
 import { formatSeconds, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
@@ -33,6 +33,7 @@ export function printBoard(
       nodeName(node),
       who(lease),
       `${lease.gpus}`,
+      describeLoad(lease, now) ?? "-",
       since(lease.since),
       until(lease.endsAt),
     ]),
@@ -41,7 +42,14 @@ export function printBoard(
   if (used.length > 0) {
     printTable(
       out,
-      [{ title: "IN USE AT" }, { title: "MEMBER" }, gpus, { title: "FOR", spare: 1 }, { title: "FREE BY" }],
+      [
+        { title: "IN USE AT" },
+        { title: "MEMBER" },
+        gpus,
+        { title: "LOAD", wraps: true },
+        { title: "FOR", spare: 1 },
+        { title: "FREE BY" },
+      ],
       used,
     );
     out.line();

@@ -69,15 +69,21 @@ function readPorts(text: string): { readonly localPort: number; readonly port: n
   );
 }
 
-/** Waits until the run has ended and its machine is no longer kept, or until the signal aborts. */
+/** Waits until the run has ended and its machine is no longer kept, or until the signal aborts. `warn` gets each new alert. */
 export async function waitForRunEnd(
   { links }: Session,
   { node, ...lease }: NodeLeaseRef,
   signal: AbortSignal,
+  warn?: (message: string) => void,
 ): Promise<void> {
+  let told: readonly string[] = [];
   while (!signal.aborted) {
     await sleep(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
     const status = await links.ask(node, "status", lease, signal).catch(() => undefined);
     if (status?.phase === "over" && status.keepsUntil === undefined) return;
+    if (status === undefined) continue;
+    const { alerts = [] } = status;
+    for (const { kind, message } of alerts) if (!told.includes(kind)) warn?.(message);
+    told = alerts.map(({ kind }) => kind);
   }
 }

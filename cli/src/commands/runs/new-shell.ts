@@ -17,6 +17,7 @@ import { Reporter } from "../../runs/reporter.ts";
 import { projectAt, taskForCommand } from "../../task/find-task.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
 import type { TaskFlags } from "../../task/task-flags.ts";
+import { waitForRunEnd } from "./forward.ts";
 import { execInWorker } from "./session-streams.ts";
 import { waitForWorker } from "./worker.ts";
 
@@ -70,7 +71,21 @@ export async function newShell(
       const folder = shellQuote(posix.join("/input", projectAt(here).folder ?? ""));
       const start = `${SHELL_TASK.takeVariables}; cd ${folder} && ${command.length > 0 ? 'exec "$@"' : SHELL_TASK.shell}`;
       const words = command.length === 1 && /\s/.test(command[0] ?? "") ? ["sh", "-c", ...command] : command;
-      return execInWorker(context, worker, ["sh", "-c", start, "sh", ...words]);
+      const closed = new AbortController();
+      const { rank: _, ...lease } = worker.place;
+      // The terminal is raw, so the warning needs carriage returns of its own.
+      const watched = waitForRunEnd(
+        worker.session,
+        { node: worker.node, ...lease },
+        closed.signal,
+        (message) => process.stderr.write(`\r\ndekuper: ${message}\r\n`),
+      );
+      try {
+        return await execInWorker(context, worker, ["sh", "-c", start, "sh", ...words]);
+      } finally {
+        closed.abort();
+        await watched;
+      }
     };
     const answer = await open().catch((cause: unknown) => {
       if (!isDekuperError(cause) || context.signal.aborted) throw cause;

@@ -6,14 +6,24 @@ import type { Remedy } from "@dekuper/client/internal/remedies";
 import { durationArgument } from "@dekuper/client/internal/time";
 import { costOf, leaseSeconds, MAX_RUN_SECONDS, parseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { withFlag, withScript } from "../../base/command-line.ts";
+import { withFlag, withOptions, withScript } from "../../base/command-line.ts";
 import type { NextStep } from "../../output/terminal.ts";
 import { describeFileEdit, describeStep, REMEDY_SETTINGS, type Rerun } from "./advice.ts";
 
 /** Long enough to look around and try a fix. */
 const DEBUG_KEEP_SECONDS = 900;
 /** The ends that a task brings about itself, and so would meet again. */
-const REPEATING_ENDS: readonly EndKind[] = ["failed", "idle", "no-gpu", "partner-ended", "unknown"];
+const REPEATING_ENDS: readonly EndKind[] = [
+  "failed",
+  "idle",
+  "no-gpu",
+  "diverged",
+  "cannot-finish",
+  "trains-on-cpu",
+  "underused",
+  "partner-ended",
+  "unknown",
+];
 
 export interface EndedRun extends Rerun {
   readonly kind: EndKind;
@@ -39,7 +49,9 @@ export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep
     !isStepEnough && (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
   const isDebugged = isUncured && kind === "failed" && machine === "keepable";
 
-  let line = run.resume ?? run.again;
+  // The save of a diverged run has the NaN in its weights, and a script that began again has overwritten its best one.
+  let line = kind === "diverged" ? run.again : (run.resume ?? run.again);
+  if (kind === "cannot-finish" && run.resume !== undefined) line = withOptions(line, "--earlier");
   const duration =
     setting?.name === "duration"
       ? parseSeconds(setting.value)

@@ -71,7 +71,10 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
     if (!isDekuperError(error, "PORT_TAKEN") || options.port !== undefined) throw error;
     return forwardPort({ ...route, localPort: 0 });
   });
-  const over = Promise.race([waitForRunEnd(session, { node, ...lease }, signal), forwarded.ended])
+  const over = Promise.race([
+    waitForRunEnd(session, { node, ...lease }, signal, (message) => out.warn(message)),
+    forwarded.ended,
+  ])
     .catch((error: unknown) => {
       if (!isDekuperError(error, "WRONG_STATE")) throw error;
     })

@@ -31,6 +31,7 @@ export type JournalFacts = Pick<
   | "attemptAt"
   | "restartedAt"
   | "strikes"
+  | "retries"
   | "stopCause"
   | "stopSentAt"
   | "pause"

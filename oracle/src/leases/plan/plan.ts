@@ -13,6 +13,7 @@ import type { StopCause } from "../../storage/journal/leases.ts";
  * - `dismiss`: let evicted pods terminate, once their files are copied
  * - `restart`: record a new attempt, which resumes from the last snapshot
  * - `fallBack`: like `restart`, but from the last good snapshot before a forced one
+ * - `retry`: like `restart`, for a command that has made no progress, at the cost of one of the task's `retries`
  * - `seal`: store the outputs and logs, and sign the result
  * - `leave`: abort the lease, and record why there is no result
  * - `unkeep`: stop keeping the pods warm for another run
@@ -31,6 +32,7 @@ export type LeaseAction =
         | "dismiss"
         | "restart"
         | "fallBack"
+        | "retry"
         | "seal"
         | "unkeep"
         | "complete"

@@ -109,6 +109,18 @@ export function runExtensionSeconds(
   return (terms?.extendedSeconds ?? 0) - (round?.extendedBefore ?? 0);
 }
 
+/** Returns how long the current attempt's commands can still run at most. `duration` is the task's time limit. */
+export function secondsToTimeLimit(
+  record: JournalFacts,
+  terms: ActiveLease | undefined,
+  duration: number,
+  now: ChainTimeSeconds,
+): number {
+  if (terms === undefined) return Number.POSITIVE_INFINITY;
+  const ownEnd = (record.attemptAt ?? now) + duration + runExtensionSeconds(terms, record);
+  return Math.min(ownEnd, terms.endsAt - leaseEndMarginSeconds(record)) - now;
+}
+
 /**
  * Returns why the commands must stop now, if they must: a stop request, the end of the paid time, a long partition from
  * the other providers, or the end of the group's lead.
@@ -174,7 +186,7 @@ function planAfterWorkerLoss(record: JournalFacts, lease: ObservedLease | undefi
 
 /**
  * Decides the next action after all commands have exited. Restarts them if they failed while or after writing a new
- * checkpoint, or for lack of an input that they had deleted.
+ * checkpoint, or for lack of an input that they had deleted, or while the task has `retries` left.
  */
 function planAfterExit(
   { record, cluster, node }: LeaseFacts,
@@ -202,9 +214,10 @@ function planAfterExit(
     (checkpoint !== undefined && checkpoint.digest !== resume) ||
     (tornAttempt === attempt && (checkpoint ?? key?.checkpoint) !== undefined);
   if (hasFailed && hasProgress && mayRestart(record)) return actionPlan("restart");
-  return actionPlan(
-    hasFailed && record.fallback !== undefined && record.trialAttempt === attempt ? "fallBack" : "seal",
-  );
+  if (hasFailed && record.fallback !== undefined && record.trialAttempt === attempt)
+    return actionPlan("fallBack");
+  const { used = 0, limit = 0 } = record.retries ?? {};
+  return actionPlan(hasFailed && used < limit && key !== undefined ? "retry" : "seal");
 }
 
 function mayRestart({ key, stopCause, strikes }: JournalFacts): boolean {

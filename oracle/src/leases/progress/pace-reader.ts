@@ -1,8 +1,8 @@
 /**
  * Finds the counter of a log's main loop, and times it. Logs have no timestamps, so only the daemon can do this.
  *
- * The result is only displayed. Snapshots, restarts and goodput rely on the stricter `TrainingStepReader`, so a wrong
- * guess here cannot affect anybody's saved work.
+ * Snapshots, restarts and goodput rely on the stricter `TrainingStepReader`, so a wrong guess here cannot affect anybody's
+ * saved work.
  */
 
 import type { AttemptTime } from "@dekuper/protocol";

@@ -10,6 +10,8 @@ export interface ThrottlingWatchDeps {
   readonly driver: Pick<ClusterDriver, "stats">;
   readonly cluster: { find(lease: LeaseRef): Pick<LeaseObservation, "workers"> | undefined };
   readonly log: Pick<OracleLog, "warn">;
+  /** Receives each sample of a worker with GPUs. */
+  readonly onSample?: (lease: LeaseRef, rank: number, stats: WorkerStats) => void;
 }
 
 /** The workers of a larger lease take turns. */
@@ -42,9 +44,10 @@ export class ThrottlingWatch {
     const turnOf = ({ podUid }: WorkerObservation): number => this.readings.get(podUid)?.turn ?? 0;
     const due = this.runningWorkersOf(lease).sort((one, other) => turnOf(one) - turnOf(other));
     const read = async (worker: WorkerObservation): Promise<void> => {
-      const { gpus } =
+      const own =
         worker.rank === rank ? stats : await this.deps.driver.stats(lease, worker.rank, signal, false);
-      this.note(lease, worker, throttlingOf(gpus));
+      this.note(lease, worker, throttlingOf(own.gpus));
+      this.deps.onSample?.(lease, worker.rank, own);
     };
     await Promise.allSettled(due.slice(0, MAX_WORKERS_PER_SAMPLE).map(read)); // a silent pod keeps its last reading
   }

@@ -1,7 +1,7 @@
 import type { AttemptTime, Usage } from "@dekuper/protocol";
 
 /** A GPU with less memory in use has no CUDA context. */
-const EMPTY_GPU_MIB = 64;
+export const EMPTY_GPU_MIB = 64;
 /**
  * How many seconds of training without any load are needed as evidence. It takes longer if memory is allocated, because
  * samples can miss the short kernels of a small model.

@@ -19,6 +19,7 @@ const PLAIN_STOPS: readonly StopCause[] = [
   "crowded",
   "moved",
   "idle",
+  "waste",
   "lead-ended",
   "lead-lost",
 ];
@@ -32,7 +33,8 @@ export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcom
   if (stopped === "disk-full") return "NonZeroExit";
   if (stopped === "time" || run.timeLimit) return "TimeLimit";
   if (run.outOfMemory) return "OutOfMemory";
-  return run.exitCode === 0 ? "Success" : "NonZeroExit";
+  if (run.exitCode !== 0) return "NonZeroExit";
+  return run.hasDiverged ? "Diverged" : "Success";
 }
 
 /** Creates the statement for a run's result, and signs it with the operator key. */

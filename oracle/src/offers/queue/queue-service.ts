@@ -8,6 +8,7 @@ import {
   type LeaseRef,
   leaseSeconds,
   type RequestOf,
+  type RunningLease,
   TICKET_SILENCE_SECONDS,
   UNKNOWN_TIME,
 } from "@dekuper/protocol";
@@ -54,6 +55,8 @@ export interface Asker {
 const MAX_KNOWN_ACCOUNTS = 16_384;
 
 export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "shares"> {
+  /** Returns how a running lease uses its GPUs. */
+  useOf: (lease: LeaseRecord) => Pick<RunningLease, "use" | "idleSince"> = () => ({});
   private readonly deps: QueueServiceDeps;
   private readonly tickets: Tickets;
   /** The member of each account, which never changes. */
@@ -135,6 +138,23 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
     return this.tickets.mayContinue(facts, leaseName(lease), need);
   }
 
+  /** Returns the fewest of some leases whose end would let more waiting runs start now. It spares the first ones if it can. */
+  async wantedOf(leases: readonly LeaseRecord[]): Promise<readonly LeaseRecord[]> {
+    if (!this.isOn || this.tickets.members().size === 0) return [];
+    await this.refresh();
+    const capacity = await this.deps.capacity.read(this.deps.signal);
+    const turnsWithout = (gone: readonly LeaseRecord[]): number =>
+      this.tickets.countTurns(this.factsOf({ ...capacity, ...capacity.without?.(gone) }));
+    const most = turnsWithout(leases);
+    return leases.reduce(
+      (needed, lease) => {
+        const others = needed.filter((other) => other !== lease);
+        return turnsWithout(others) >= most ? others : needed;
+      },
+      turnsWithout([]) >= most ? [] : leases,
+    );
+  }
+
   /** Takes or renews the ticket of a consumer that may order this task here. */
   async wait(
     { ticket: id, envelope, group, notBefore, isStandby }: RequestOf<"wait">,
@@ -206,7 +226,15 @@ export class QueueService implements Pick<RequestHandlers, "leave" | "queue" | "
       .map((lease) => {
         const { taskId, index, consumer, hiredAt = 0, keepsUntil: endsAt = endOf(lease) } = lease;
         const [member, gpus] = [this.memberOf(consumer), gpusOf(lease.envelope)];
-        return { taskId, index, member, gpus, since: hiredAt, ...(endsAt !== undefined && { endsAt }) };
+        return {
+          taskId,
+          index,
+          member,
+          gpus,
+          since: hiredAt,
+          ...(endsAt !== undefined && { endsAt }),
+          ...this.useOf(lease),
+        };
       });
     return { tickets, leases };
   }

@@ -140,6 +140,13 @@ export class Tickets {
       .map((place, index) => ({ ...place, position: index + 1 }));
   }
 
+  /** Counts the waiting runs that could start now on GPUs, without noting anything on their tickets. */
+  countTurns(facts: QueueFacts): number {
+    return planQueue(this.contendersOf(facts), this.nodeOf(facts), facts.now).filter(
+      ({ contender, bookedAt }) => bookedAt === facts.now && gpusOf(contender.demand) > 0,
+    ).length;
+  }
+
   /** Tells when a request could be served, without changing anything for it. */
   placeOf(facts: QueueFacts, request: Request): Place {
     return this.planWith(facts, request).own;

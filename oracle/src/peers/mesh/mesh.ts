@@ -189,7 +189,7 @@ export class MeshService {
       key: keys.publicKeyOf(lease),
       door: [...addresses()],
       token: keys.relayTokenOf(lease, caller),
-      hasFinished: record.result?.statement.outcome === "Success",
+      hasFinished: ["Success", "Diverged"].includes(record.result?.statement.outcome ?? ""),
       ...(silentSeconds === undefined ? {} : { silentSeconds }),
       ...(end && { end }),
     };

@@ -4,7 +4,7 @@ import type { LeaseRecord, StopCause } from "../../storage/journal/leases.ts";
 export type ReplicaEnd = NonNullable<AnswerOf<"link">["end"]>;
 
 /** After any other cause, reason or refusal, a supervisor may continue the replica at another provider. */
-const FINAL_CAUSES: readonly StopCause[] = ["money", "time", "disk-full", "idle", "lead-ended"];
+const FINAL_CAUSES: readonly StopCause[] = ["money", "time", "disk-full", "idle", "waste", "lead-ended"];
 const FINAL_REASONS: readonly string[] = ["requested", "replaced", "idle", "lead-ended", "member-ended"];
 const FINAL_REFUSALS: readonly string[] = [
   "out-of-money",

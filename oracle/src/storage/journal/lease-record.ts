@@ -139,6 +139,8 @@ export interface EndedRun {
   /** The reason to show the consumer if the command was stopped because PyTorch saw no GPU. See `LeaseEnd`. */
   readonly noGpu?: string;
   readonly timeLimit: boolean;
+  /** True if the log ends with a loss that is NaN or infinite. That is decided when the result is signed, and not stored. */
+  readonly hasDiverged?: boolean;
   readonly imageDigest: Digest;
   readonly startedAt: number;
   readonly endedAt: number;
@@ -170,6 +172,7 @@ export type StopCause =
   | "crowded"
   | "moved"
   | "idle"
+  | "waste"
   | LeadStopCause;
 
 /** Why a replica stops together with its group's lead. */
@@ -239,6 +242,10 @@ export interface LeaseRecord {
   readonly restartedAt?: number;
   /** Number of consecutive attempts that ended within a minute or without saving anything new. */
   readonly strikes: number;
+  /** The task's `retries`, how many of them are used, and the attempt that the latest one started. */
+  readonly retries?: { readonly limit: number; readonly used: number; readonly attempt?: number } | undefined;
+  /** Set while the training loss stays NaN or infinite: since which Unix time, and for at least how many steps. */
+  readonly divergence?: { readonly since: number; readonly steps: number } | undefined;
   /** The checkpoint that the current attempt resumes from. If undefined, it uses the one that the consumer sent, if any. */
   readonly resume?: Digest;
   /** The output bundle of an earlier attempt that was restored for the current attempt. */

@@ -197,6 +197,28 @@ export class LeaseJournal {
     this.did("restarted");
   }
 
+  /** Records how many retries the task has. Later calls change nothing. */
+  recordRetryLimit(lease: LeaseRef, limit: number): void {
+    this.change(lease, ({ retries = { limit, used: 0 } }) => ({ retries }));
+  }
+
+  /** Like `recordRestart`, but uses up one of the task's retries, and so does not count as a strike. */
+  recordRetry(lease: LeaseRef, at: number): void {
+    this.change(lease, (facts) => {
+      const { retries, strikes, attempt } = facts;
+      return {
+        ...changesForRestart(facts, at, "command-failed"),
+        strikes,
+        retries: retries && { ...retries, used: retries.used + 1, attempt: attempt + 1 },
+      };
+    });
+    this.did("restarted");
+  }
+
+  recordDivergence(lease: LeaseRef, divergence: StoredLeaseState["divergence"]): void {
+    this.change(lease, () => ({ divergence }));
+  }
+
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
     this.change(lease, (facts) => ({
       attempts,

@@ -8,4 +8,11 @@ export { listPriceOf } from "../model/list-price.ts";
 export type { FoundOffer, ProviderTrackRecord } from "../model/offer.ts";
 export { sizedSpec } from "../model/sizing.ts";
 export { type PricedOffers, priceOffers } from "../run/proposal.ts";
-export { type Board, type BoardGap, boardOf, readHeartbeats, readQueues } from "../transport/board.ts";
+export {
+  type Board,
+  type BoardGap,
+  boardOf,
+  describeLoad,
+  readHeartbeats,
+  readQueues,
+} from "../transport/board.ts";

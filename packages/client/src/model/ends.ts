@@ -43,6 +43,12 @@ const RULES = {
     next: "resume",
     words: "The command failed with exit code {exitCode}.",
   },
+  diverged: {
+    isFailure: true,
+    label: "diverged",
+    next: "resume",
+    words: "The training diverged: its loss was NaN or infinite when the command ended.",
+  },
   "out-of-memory": {
     isFailure: true,
     label: "out of memory",
@@ -87,6 +93,30 @@ const RULES = {
     label: "idle",
     next: "resume",
     cause: "its log was silent for longer than `idle` allows",
+  },
+  "cannot-finish": {
+    isFailure: true,
+    label: "began again",
+    next: "resume",
+    cause: "the script had begun again at its first step, and could no longer finish in its time",
+  },
+  "trains-on-cpu": {
+    isFailure: true,
+    label: "on CPU",
+    next: "resume",
+    cause: "the script had trained for 30 minutes without using a GPU",
+  },
+  underused: {
+    isFailure: true,
+    label: "low load",
+    next: "resume",
+    cause: "a GPU had stayed below the task's `minUtilization`",
+  },
+  unattended: {
+    isFailure: false,
+    label: "released",
+    next: "resume",
+    cause: "it had neither load nor input, and somebody was waiting for its GPUs",
   },
   "partner-ended": {
     isFailure: true,
@@ -186,6 +216,7 @@ const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Stopped: "stopped",
   OutOfMoney: "out-of-money",
   CutOff: "cut-off",
+  Diverged: "diverged",
 };
 
 /** Keyed by `EndReason.reason`. */
@@ -193,6 +224,10 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   requested: "stopped",
   replaced: "replaced",
   idle: "idle",
+  "cannot-finish": "cannot-finish",
+  "trains-on-cpu": "trains-on-cpu",
+  underused: "underused",
+  unattended: "unattended",
   drained: "drained",
   preempted: "preempted",
   displaced: "displaced",

@@ -2,11 +2,8 @@
  * Tracks a run's training progress across restarts, using the step numbers that providers find in its log. This reveals a
  * script that starts from scratch instead of loading its checkpoint.
  */
-import type { AttemptTime, Reached, RunStatus } from "@dekuper/protocol";
+import { type AttemptTime, FROM_SCRATCH_FRACTION, type Reached, type RunStatus } from "@dekuper/protocol";
 import { firstOrderOf, type KnownRun, type LeaseProgress, leaseHistoryAt, type OrderedLease } from "./run.ts";
-
-/** An attempt counts as starting from scratch if its first step is within this fraction of the steps already reached. */
-const FROM_SCRATCH_FRACTION = 1 / 10;
 
 /** Returns the latest training step in a lease's log. */
 export const lastStepOf = (attempts: readonly AttemptTime[] = []): number | undefined =>
@@ -18,7 +15,8 @@ export function savedProgressOf(progress: LeaseProgress | undefined, before?: Re
   const { attempts, at } = progress;
   const step = lastStepOf(attempts) ?? before?.step;
   const seconds = Math.max(0, before?.seconds ?? 0, ...attempts.map(({ from, to = at }) => to - from));
-  return { ...(step !== undefined && { step }), seconds };
+  const { total } = attempts.findLast(({ steps }) => steps !== undefined)?.pace ?? before ?? {};
+  return { ...(step !== undefined && { step }), ...(total !== undefined && { total }), seconds };
 }
 
 /**

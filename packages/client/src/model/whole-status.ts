@@ -7,6 +7,7 @@ import { joinAlerts, type Outcome, type ResultStatement, type RunStatus, runPhas
 const OUTCOME_PRECEDENCE: readonly Outcome[] = [
   "NonZeroExit",
   "OutOfMemory",
+  "Diverged",
   "TimeLimit",
   "OutOfMoney",
   "CutOff",

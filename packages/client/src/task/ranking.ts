@@ -102,7 +102,7 @@ export function rankTrials<Trial extends TrialMetrics>(
     return {
       ...trial,
       ...{ value, peak, score: goal.rankedBy === "best" ? (peak?.value ?? value) : value },
-      isDiverged: isRanked && hasDiverged(trial.figures, goal.metric),
+      isDiverged: trial.endKind === "diverged" || (isRanked && hasDiverged(trial.figures, goal.metric)),
       isFailed: !["succeeded", ...EARLY_STOP_KINDS].includes(trial.endKind ?? "succeeded"),
     };
   });

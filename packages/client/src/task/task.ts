@@ -64,6 +64,7 @@ import { cudaOfImage } from "./image-cuda.ts";
 import { downloadSizesOf, inputSizesOf } from "./input-sizes.ts";
 import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts";
 import type { InputLayout } from "./inputs/layout.ts";
+import { interactiveKindOf } from "./interactive.ts";
 import { reviewForLightMarket } from "./light-market.ts";
 import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { requireNoRoles, roleOf } from "./roles.ts";
@@ -255,6 +256,7 @@ export async function prepareTask(
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
     ...(signal && { signal }),
     idle: parseOrDefault(file.idle, parseSeconds, 0),
+    ...(interactiveKindOf(command.text) && { isInteractive: true }),
     ...(file.retries && { retries: file.retries }),
     ...(file.minUtilization && {
       minUtilization: {

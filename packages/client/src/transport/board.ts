@@ -1,6 +1,12 @@
 /** A lab's board: who has the GPUs of each workstation, and who waits. Each workstation answers for itself. */
 
-import { type Heartbeat, isDekuperError, type QueuedRun, type RunningLease } from "@dekuper/protocol";
+import {
+  formatSeconds,
+  type Heartbeat,
+  isDekuperError,
+  type QueuedRun,
+  type RunningLease,
+} from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { pause } from "../base/clock.ts";
 import type { MemberNames } from "../chain/lab-names.ts";
@@ -78,6 +84,16 @@ export function boardOf(queues: NodeQueues, names: MemberNames | undefined): Boa
     workstations,
     queue: queue.sort((one, other) => one.position - other.position || one.since - other.since),
   };
+}
+
+/** A shell or notebook is shown as idle after this many seconds. */
+const IDLE_SECONDS = 300;
+
+/** Returns the load of each of a lease's GPUs, or for how long it has been idle. `now` is Unix time. */
+export function describeLoad({ use, idleSince }: RunningLease, now: number): string | undefined {
+  const seconds = now - (idleSince ?? now);
+  if (seconds >= IDLE_SECONDS) return `idle ${formatSeconds(60 * Math.floor(seconds / 60))}`;
+  return use?.map(({ loadPercent }) => `${loadPercent}%`).join(" ");
 }
 
 /** Unknown times come last. */

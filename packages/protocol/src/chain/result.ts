@@ -14,6 +14,7 @@ import { domainOf, type SigningDomain } from "./typed-data.ts";
 /**
  * How a command can end. `Stopped` means that the consumer stopped it, and `OutOfMoney` that the prepaid time ran out.
  * `CutOff` is a network partition: for 10 minutes, the node could reach too few of the run's other providers.
+ * `Diverged` means that the command exited with 0 while its training loss was NaN or infinite.
  */
 export const outcomes = [
   "Success",
@@ -23,6 +24,7 @@ export const outcomes = [
   "Stopped",
   "OutOfMoney",
   "CutOff",
+  "Diverged",
 ] as const;
 export type KnownOutcome = (typeof outcomes)[number];
 /** How a command ended. Nodes on a newer Dekuper version may report other values. An unknown one never means success. */

@@ -8,14 +8,14 @@ export const WASTE_FINDINGS = {
     isInPod: true,
     summary: "The training loss was NaN or infinite when the command ended. The run counts as failed.",
   },
-  "began-again": {
+  "cannot-finish": {
     consequence: "end",
     about: "task",
     isInPod: true,
     summary:
       "A restarted script began again at its first step, and can no longer finish in its time. It saves and stops.",
   },
-  "gpu-unused": {
+  "trains-on-cpu": {
     consequence: "end",
     about: "task",
     isInPod: true,
@@ -23,7 +23,7 @@ export const WASTE_FINDINGS = {
   },
 } as const satisfies FindingRules;
 
-export type WasteKind = keyof typeof WASTE_FINDINGS;
+type WasteKind = keyof typeof WASTE_FINDINGS;
 
 /** Tells whether the user has allowed a kind of finding for the task with these variables. */
 export const isWasteAllowed = (env: Readonly<Record<string, string>>, kind: WasteKind): boolean =>

@@ -164,6 +164,8 @@ const specFieldsSchema = passthroughObject({
    * the run.
    */
   idle: count(MAX_RUN_SECONDS),
+  /** Set for a shell or a notebook, which a node with a queue releases if it is idle while others wait. */
+  isInteractive: z.literal(true).optional(),
   /** How often a failed command restarts from its snapshot, beyond the restarts that a new checkpoint earns it. */
   retries: count(MAX_RETRIES).min(1).optional(),
   /** The node stops the run once one of its GPUs has been less busy than `percent` for `seconds`. */

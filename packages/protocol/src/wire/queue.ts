@@ -48,6 +48,10 @@ const queuedRunSchema = z.object({
 });
 export type QueuedRun = z.output<typeof queuedRunSchema>;
 
+/** One GPU's mean load of the last five minutes, and its memory in use. */
+const gpuUseSchema = z.object({ loadPercent: count(100), memoryBytes: nonNegativeIntSchema });
+export type GpuUse = z.output<typeof gpuUseSchema>;
+
 const runningLeaseSchema = z.object({
   ...leaseRefSchema.shape,
   member: address,
@@ -55,6 +59,10 @@ const runningLeaseSchema = z.object({
   since: unixSeconds,
   /** The Unix time at which it gives its machines back at the latest, unless it is extended. */
   endsAt: unixSeconds.optional(),
+  /** Of each of its GPUs. Unset while some are not measured. */
+  use: z.array(gpuUseSchema).optional(),
+  /** For a shell or a notebook: the Unix time of its last load or input. */
+  idleSince: unixSeconds.optional(),
 });
 export type RunningLease = z.output<typeof runningLeaseSchema>;
 

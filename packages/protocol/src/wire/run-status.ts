@@ -77,6 +77,8 @@ export type RunPhase = (typeof runPhases)[number] | "unknown";
 
 export const MAX_WITNESSES = 3;
 export const MAX_ATTEMPT_TIMES = 24;
+/** An attempt counts as starting from scratch if its first step is within this fraction of the steps already reached. */
+export const FROM_SCRATCH_FRACTION = 1 / 10;
 
 /**
  * The first and last training step in an attempt's log, with their Unix times. `stalled` counts the seconds between them
@@ -91,7 +93,7 @@ const attemptStepsSchema = z.object({
 });
 export type AttemptSteps = z.output<typeof attemptStepsSchema>;
 
-/** The position and current speed of the main loop in an attempt's log. It is only displayed, and decides nothing. */
+/** The position and current speed of the main loop in an attempt's log. It is a guess, which decides nothing by itself. */
 const attemptPaceSchema = z.object({
   step: nonNegativeIntSchema,
   /** When `step` was logged. */
@@ -122,8 +124,12 @@ const attemptTimeSchema = z.object({
 });
 export type AttemptTime = z.output<typeof attemptTimeSchema>;
 
-/** A run's progress when it saved its files: the last training step in its log, and how many seconds it had run. */
-export const savedProgressSchema = z.object({ step: nonNegativeIntSchema.optional(), seconds: unixSeconds });
+/** A run's progress when it saved its files: the last training step in its log, of how many, and how many seconds it had run. */
+export const savedProgressSchema = z.object({
+  step: nonNegativeIntSchema.optional(),
+  total: nonNegativeIntSchema.optional(),
+  seconds: unixSeconds,
+});
 export type Reached = z.output<typeof savedProgressSchema>;
 
 /**

@@ -14,12 +14,16 @@ export const workerStatsSchema = z.object({
   memoryLimitBytes: nonNegativeIntSchema.optional(),
   /** Disk space that the worker's folders use, including inputs. */
   diskBytes: nonNegativeIntSchema.optional(),
+  /** When a terminal of the worker last got input, in Unix milliseconds by the worker's clock. */
+  inputAt: nonNegativeIntSchema.optional(),
   gpus: z
     .array(
       z.object({
         name: printable(64),
         /** GPU utilisation, in percent. */
         loadPercent: count(100),
+        /** True if the driver reports no utilisation, so that `loadPercent` is 0. */
+        isLoadUnknown: z.boolean().optional(),
         memoryBytes: nonNegativeIntSchema,
         memoryLimitBytes: nonNegativeIntSchema,
         ...gpuLimitsSchema.shape,

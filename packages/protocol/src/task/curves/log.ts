@@ -35,9 +35,22 @@ function metricPattern(name: string, value: string): RegExp {
   );
 }
 const LOSS_PATTERN = metricPattern("loss", FLOAT_PATTERN);
+const LOSS_OR_ZERO_PATTERN = metricPattern("loss", String.raw`${FLOAT_PATTERN}|0(?![\w.])`);
 
 const qualifiedMetricName = (dataSet: string | undefined, metric: string): string =>
   dataSet === undefined ? metric : `${dataSet.toLowerCase()}_${metric}`;
+
+/** Returns the losses in one line of a log, with names such as `loss` and `val_loss`. */
+export function lossesInLine(line: string): { readonly name: string; readonly value: number }[] {
+  const hasHiddenNan = NON_FINITE_GRAD_NORM_PATTERN.test(line);
+  return [...line.matchAll(hasHiddenNan ? LOSS_OR_ZERO_PATTERN : LOSS_PATTERN)].map(([, dataSet, text]) => {
+    const value = parsePythonNumber(text) as number;
+    return {
+      name: qualifiedMetricName(dataSet, "loss"),
+      value: value === 0 && hasHiddenNan ? Number.NaN : value,
+    };
+  });
+}
 
 /** Accumulates the values of one metric from log lines. */
 class CurveBuilder {
@@ -100,13 +113,8 @@ export class LogCurves {
       curves.set(name, curve);
       curve.add(value, step, this.#most);
     };
-    for (const [, dataSet, text] of line.matchAll(LOSS_PATTERN)) {
-      const value = parsePythonNumber(text) as number;
-      add(
-        this.#losses,
-        qualifiedMetricName(dataSet, "loss"),
-        value === 0 && NON_FINITE_GRAD_NORM_PATTERN.test(line) ? Number.NaN : value,
-      );
+    for (const { name, value } of lossesInLine(line)) {
+      add(this.#losses, name, value);
       if (step !== undefined && total !== undefined) this.progress = { step, total };
     }
     for (const [name, text] of this.#othersIn(line))
