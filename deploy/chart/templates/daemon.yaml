@@ -15,7 +15,7 @@ spec:
       labels: {{- include "dekuper.labels" . | nindent 8 }}
       annotations:
         # The daemon follows these settings by itself. A change of any other restarts it.
-        dekuper.io/settings: {{ list .Values.network .Values.noProxy (omit $config "provider" "region" "rates" "remoteControl" "consumers" "nodeSelector" "tolerations" "maxDuration") | toJson | sha256sum }}
+        dekuper.io/settings: {{ list .Values.network .Values.noProxy (omit $config "provider" "region" "rates" "remoteControl" "consumers" "nodeSelector" "tolerations" "maxDuration" "releaseIdleAfter") | toJson | sha256sum }}
     spec:
       serviceAccountName: {{ .Release.Name }}
       {{- with .Values.pullSecret }}

@@ -15,6 +15,7 @@ export const RELOADABLE_SETTINGS: readonly (keyof OracleConfig)[] = [
   "nodeSelector",
   "tolerations",
   "maxDuration",
+  "releaseIdleAfter",
 ];
 
 /** Applies changes to the configuration file while the daemon runs. An invalid file is ignored with a warning. */

@@ -90,7 +90,7 @@ export function runLeases(
     secondsLeft: (record, duration) =>
       secondsToTimeLimit(record, leases.termsOf(record), duration, chain.reader.now()),
     hasRealGpus: () => capacity.hasSimulatedGpus === false,
-    releaseAfter: config.releaseIdleAfter,
+    releaseAfter: () => base.settings().releaseIdleAfter,
     wantedOf: (idle) => runQueue.wantedOf(idle),
   });
   runQueue.useOf = (record) => waste.useOf(record);

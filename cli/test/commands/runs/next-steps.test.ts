@@ -47,6 +47,12 @@ describe("next:", () => {
       assert.deepEqual(next(changes), ["fix the cause, then", FAILED.again]);
   });
 
+  it("resumes from no save that has diverged, or that a restart from zero has written", () => {
+    const resume = "dekuper run --resume -- a";
+    assert.deepEqual(next({ kind: "diverged", resume }), ["fix the cause, then", FAILED.again]);
+    assert.equal(next({ kind: "cannot-finish", resume }).at(-1), "dekuper run --resume --earlier -- a");
+  });
+
   it("keeps the time that extensions added, with a budget that pays for it", () => {
     const stopped = {
       kind: "stopped",

@@ -33,7 +33,7 @@ export interface WasteWatchDeps {
   readonly secondsLeft: (record: LeaseRecord, duration: number) => number;
   readonly hasRealGpus: () => boolean;
   /** For how many seconds a shell or notebook may be idle while somebody waits. 0 for no limit. */
-  readonly releaseAfter: number;
+  readonly releaseAfter: () => number;
   /** Returns those of some leases whose machines would let a waiting run start. It spares the first ones if it can. */
   readonly wantedOf: (leases: readonly LeaseRecord[]) => Promise<readonly LeaseRecord[]>;
   readonly clock: Pick<Clock, "now">;
@@ -170,7 +170,7 @@ export class WasteWatch {
       trainedSeconds: mainLossOf(run)?.trainedSeconds ?? 0,
       loads: this.loadsOf(record),
       hasUsedGpu: run.hasUsedGpu,
-      releaseAfter: this.isIdle(record) && this.isWanted(record) ? releaseAfter : undefined,
+      releaseAfter: this.isIdle(record) && this.isWanted(record) ? releaseAfter() : undefined,
       foundAt: new Map(run.alerts.map(({ kind, since }) => [kind, since])),
     };
   }
@@ -203,7 +203,7 @@ export class WasteWatch {
   }
 
   private isIdle(record: LeaseRecord): boolean {
-    const { releaseAfter } = this.deps;
+    const releaseAfter = this.deps.releaseAfter();
     return releaseAfter > 0 && this.now() - (this.idleSince(record) ?? this.now()) >= releaseAfter;
   }
 

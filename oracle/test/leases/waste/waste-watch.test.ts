@@ -48,7 +48,7 @@ function watch(spec: Partial<WasteSpec> = {}, deps: Partial<WasteWatchDeps> = {}
       times: { of: () => world.attempts },
       secondsLeft: () => world.secondsLeft,
       hasRealGpus: () => true,
-      releaseAfter: 1_800,
+      releaseAfter: () => 1_800,
       wantedOf: async (leases) => (world.isWanted ? leases : []),
       clock: { now: () => 1_000 * world.now },
       log: { info: () => undefined, warn: (fields) => assert.fail(JSON.stringify(fields)) },
@@ -236,7 +236,7 @@ describe("an idle notebook", () => {
     });
 
   it("is never released if it is an ordinary task, or the owner has turned that off", async () => {
-    for (const run of [watch(), watch({ isInteractive: true }, { releaseAfter: 0 })])
+    for (const run of [watch(), watch({ isInteractive: true }, { releaseAfter: () => 0 })])
       assert.equal(await Object.assign(run, { isWanted: true }).pass(100), "");
   });
 });

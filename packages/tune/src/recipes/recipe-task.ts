@@ -108,6 +108,8 @@ export async function recipeTaskOf({
       network: [...indexHosts],
       resources,
       grace: "2m",
+      // A recipe that diverges delivers its best earlier weights, or fails by itself.
+      allow: ["diverged"],
     },
   };
 }

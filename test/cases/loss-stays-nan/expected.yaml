@@ -1,0 +1,3 @@
+outcome: Diverged
+exitCode: 0
+files: { model.txt: weights }
