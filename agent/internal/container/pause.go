@@ -39,6 +39,17 @@ type pauses struct {
 	sync.Mutex
 	count   int
 	stopped []int
+	total   int64
+}
+
+// generation returns how many pauses there have been, or -1 during one.
+func (p *pauses) generation() int64 {
+	p.Lock()
+	defer p.Unlock()
+	if p.count > 0 {
+		return -1
+	}
+	return p.total
 }
 
 // serve keeps the task's processes stopped until the helper container closes the query's pipe.
@@ -51,6 +62,7 @@ func (p *pauses) serve(c command) {
 	}
 	p.Lock()
 	p.count++
+	p.total++
 	p.stopAll()
 	p.Unlock()
 	fmt.Fprintln(c.streams, "{}")

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"dekuper.io/agent/internal/hang"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/unsaved"
 	"dekuper.io/agent/internal/userland/stats"
@@ -32,6 +33,8 @@ const (
 	queryHurry            = "hurry"
 	queryWriteCounters    = "written"
 	queryGPUIDs           = "gpus"
+	queryLook             = "look"
+	queryStacks           = "stacks"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -134,6 +137,10 @@ func (f *first) answer(c command) {
 		answer = countAllWrites()
 	case queryGPUIDs:
 		answer = os.Getenv("NVIDIA_VISIBLE_DEVICES")
+	case queryLook:
+		answer = f.progress.Look(taskProcesses(f.root.Agent()), f.pauses.generation(), !isUnconfined())
+	case queryStacks:
+		answer = hang.Stacks(taskProcesses(f.root.Agent()))
 	case queryClean:
 		answer = f.clean()
 	case queryKillAll:

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dekuper.io/agent/internal/cleanup"
+	"dekuper.io/agent/internal/hang"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/intercept"
 	"dekuper.io/agent/internal/net/mesh"
@@ -48,6 +49,7 @@ type first struct {
 	taskEnding atomic.Pointer[ending]
 	shm        incidents.SharedMemory
 	baseline   *cleanup.Baseline
+	progress   hang.Watch
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.

@@ -140,6 +140,8 @@ func Serve(root paths.Root, peers string) error {
 		"POST /exec":         s.exec,
 		"POST /dial":         dial,
 		"GET /stats":         s.stats,
+		"GET /stacks":        s.stacks,
+		"POST /stacks":       s.logStacks,
 		"PUT /mesh":          s.joinMesh,
 		"GET /pipe":          s.mesh.Pipe,
 		"GET /wishes":        s.mesh.Wishes,

@@ -88,6 +88,7 @@ type Attempts struct {
 
 	hasSaved, isCommitting atomic.Bool
 	isInSetup              atomic.Bool
+	hungAttempt            atomic.Int64 // The attempt that the daemon ends because it hangs.
 	killsBefore            atomic.Int64 // The container's memory kills when the command began.
 	outputBeganAt          atomic.Int64 // The log's size when the command began.
 	commandBeganAt         atomic.Int64 // Unix nanoseconds.
@@ -217,6 +218,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.order, a.command, a.told, a.over = order, command, "", over
 		*state = State{Phase: Running, Ready: state.Ready, GPUIDs: state.GPUIDs, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
+	go a.watchProgress(order.Attempt, over)
 	if order.StorageBytes > 0 {
 		go a.watchStorage(order, over)
 	}
@@ -349,6 +351,7 @@ func (a *Attempts) end(reason string) { a.endSaying(reason, "") }
 func (a *Attempts) endSaying(reason, line string) {
 	a.lock.Lock()
 	command, isFirst := a.command, a.state.Phase == Running && a.told == ""
+	isHung := a.hungAttempt.Load() == int64(a.state.Attempt)
 	if isFirst {
 		a.told = reason
 	}
@@ -358,10 +361,12 @@ func (a *Attempts) endSaying(reason, line string) {
 		if line != "" {
 			a.log.Write([]byte(line))
 		}
-		switch reason {
-		case evicted:
+		switch {
+		case reason == evicted:
 			command.Evict()
-		case Peer:
+		case reason == Peer && isHung:
+			a.container.Kill() // The restart goes back to the snapshot, so there is nothing to wait for.
+		case reason == Peer || isHung:
 			command.EndAfterLostPeer()
 		default:
 			command.End()

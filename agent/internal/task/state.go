@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"dekuper.io/agent/internal/hang"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/userland/stats"
 )
@@ -33,6 +34,8 @@ type State struct {
 	IsCommitting bool `json:"isCommitting,omitempty"`
 	// IsInSetup is true while the task's setup script runs.
 	IsInSetup bool `json:"isInSetup,omitempty"`
+	// Standstill is set while the command makes no progress.
+	Standstill *hang.Standstill `json:"standstill,omitempty"`
 	// AwaitsInputs is true if the command failed for lack of inputs that it had deleted, and a restart brings them back.
 	AwaitsInputs bool `json:"awaitsInputs,omitempty"`
 	// WasInterrupted is true if the command was ended with SIGINT.

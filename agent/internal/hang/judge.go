@@ -1,0 +1,165 @@
+package hang
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dekuper.io/agent/internal/pystack"
+)
+
+// Verdict says what a task did between two samples. Of its processes' verdicts, the highest counts.
+type Verdict int
+
+const (
+	// Unknown means that the samples cannot be compared.
+	Unknown Verdict = iota
+	// Waiting means that no interpreter has moved on, except to poll inside a library.
+	Waiting
+	// Opaque means that the program that matters is no Python, so a wait cannot be told from work.
+	Opaque
+	// Unclear means signs of life that a hang may have too, such as a loop of the task's own around a sleep.
+	Unclear
+	// Working means progress, or a wait that is meant: for requests, or at a breakpoint.
+	Working
+)
+
+// Loggers, monitors and launchers stay far below these rates, and downloads, saves and compilers above them.
+const (
+	busyShare           = 0.1
+	busyBytesPerSecond  = 64 << 10
+	busyFaultsPerSecond = 20
+)
+
+// A sleep that ends within this time is no hang.
+const longestSleep = 5 * time.Minute
+
+var subprocessPattern = regexp.MustCompile(`/subprocess\.py$`)
+
+// Look is the comparison of two samples.
+type Look struct {
+	Verdict Verdict
+	// Active counts the Python processes that have run native code without returning from it. They may be computing,
+	// or spinning while they wait for a GPU or a lock.
+	Active int
+	// IsComputing is true if any of these does more than spin on a flag.
+	IsComputing bool
+	Ranks       []Rank
+}
+
+func judge(before, now sample) (look Look) {
+	elapsed := now.at.Sub(before.at)
+	ranks := now.ranks()
+	raise := func(verdict Verdict) { look.Verdict = max(look.Verdict, verdict) }
+	raise(Waiting)
+	bytes := now.networkBytes - before.networkBytes
+	var pythonCPU, otherCPU time.Duration
+	for _, p := range now.processes {
+		old := before.find(p)
+		bytes += p.bytes - old.bytes
+		isBusy := isBusy(p.cpu-old.cpu, elapsed, p.state, old.state)
+		switch {
+		case len(p.threads) == 0:
+			otherCPU = max(otherCPU, p.cpu)
+			if isBusy && len(ranks) > 0 {
+				raise(Working) // A compiler or a converter is at work.
+			}
+		case isBusy && float64(p.faults-old.faults) > busyFaultsPerSecond*elapsed.Seconds():
+			raise(Working) // Native code that only waits touches no new memory.
+		case len(old.threads) == 0:
+			raise(Unclear)
+		default:
+			pythonCPU += p.cpu
+			raise(p.judgeThreads(old, elapsed))
+			main, was := p.threads[0], old.threads[0]
+			isMainActive := main.hasRunSince(was) && !main.isPolling()
+			if isBusy || isMainActive {
+				look.Active++
+				look.IsComputing = look.IsComputing || !isMainActive || p.nativeState != old.nativeState
+			}
+		}
+	}
+	if float64(bytes) > busyBytesPerSecond*elapsed.Seconds() {
+		raise(Working)
+	}
+	if len(ranks) == 0 || otherCPU > pythonCPU || slices.ContainsFunc(ranks, (*process).waitsForProgram) {
+		raise(Opaque)
+	}
+	// A server beside other programs may be a dashboard.
+	if slices.ContainsFunc(ranks, (*process).isServer) {
+		raise(Unclear)
+		if !slices.ContainsFunc(ranks, func(p *process) bool { return !p.isServer() }) {
+			raise(Working)
+		}
+	}
+	if look.Verdict != Working {
+		look.Ranks = now.describe(ranks)
+	}
+	return look
+}
+
+// isBusy also counts what wants a core and gets none, on a crowded machine.
+func isBusy(cpu, elapsed time.Duration, state, stateBefore byte) bool {
+	return cpu.Seconds() > busyShare*elapsed.Seconds() || state == 'R' && stateBefore == 'R'
+}
+
+// judgeThreads lets a background thread count only if it is busy or the main thread may be waiting for it. So one
+// that keeps logging does not hide a hang.
+func (p *process) judgeThreads(old *process, elapsed time.Duration) Verdict {
+	verdict := Waiting
+	for i, t := range p.threads {
+		was := old.find(t.ID)
+		hasMoved := t.hasRunSince(was) && (!slices.Equal(t.Frames, was.Frames) || t.bytes != was.bytes)
+		switch {
+		case t.isDebugged(), hasMoved && isBusy(t.cpu-was.cpu, elapsed, t.state, was.state):
+			return Working
+		case i == 0:
+			verdict = t.judgeMain(was, hasMoved)
+		case hasMoved && !t.isPolling() && p.threads[0].isPolling():
+			return Working
+		}
+	}
+	return verdict
+}
+
+func (t thread) judgeMain(was thread, hasMoved bool) Verdict {
+	caller, _ := t.innermost()
+	hasRun := t.hasRunSince(was)
+	switch {
+	case hasRun && !slices.Equal(ownFrames(t.Frames), ownFrames(was.Frames)):
+		return Working
+	case !t.isPolling() && (hasMoved || hasRun && t.waitsIn(socketPattern)):
+		return Working
+	case t.state == 'D' || t.bytes != was.bytes:
+		return Unclear // A slow disk looks like a dead one.
+	case t.isPolling() && isOwn(caller) && (hasRun || t.sleepsFor > 0 && t.sleepsFor <= longestSleep):
+		return Unclear
+	}
+	return Waiting
+}
+
+func ownFrames(frames []pystack.Frame) []pystack.Frame {
+	return slices.DeleteFunc(slices.Clone(frames), func(frame pystack.Frame) bool { return !isOwn(frame) })
+}
+
+func (t thread) hasRunSince(was thread) bool {
+	return t.state == 'R' || t.switches != was.switches || t.cpu != was.cpu
+}
+
+// isPolling reports whether the thread has been dozing lately, because a sample can also catch a polling loop awake.
+func (t thread) isPolling() bool { return t.dozing&0b111 != 0 }
+
+// waitsForProgram reports whether the process waits for a child, which is no Python if the process counts as a rank.
+func (p *process) waitsForProgram() bool {
+	return p.threads[0].call == unix.SYS_WAIT4 || p.threads[0].waitsIn(subprocessPattern)
+}
+
+// isServer reports whether the main thread waits for requests, or only keeps the process alive for a thread that does.
+func (p *process) isServer() bool {
+	main := p.threads[0]
+	isInTorch := slices.ContainsFunc(main.calls(), func(frame pystack.Frame) bool { return strings.Contains(frame.File, "/torch/") })
+	return main.isServing() || main.isDozing() && !isInTorch && slices.ContainsFunc(p.threads, thread.isServing)
+}

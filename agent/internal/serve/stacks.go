@@ -1,0 +1,28 @@
+package serve
+
+import (
+	"encoding/json"
+	"net/http"
+)
+
+func (s *server) stacks(w http.ResponseWriter, _ *http.Request) error {
+	stacks, err := s.main.Stacks()
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(map[string]any{"stacks": stacks})
+}
+
+func (s *server) logStacks(_ http.ResponseWriter, r *http.Request) error {
+	var order struct {
+		Notice      string
+		Ranks       []int
+		HungAttempt int
+	}
+	if err := readJSON(r, &order); err != nil {
+		return err
+	}
+	s.MarkHung(order.HungAttempt)
+	s.LogStacks(order.Notice, order.Ranks)
+	return nil
+}
