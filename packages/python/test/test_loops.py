@@ -83,6 +83,18 @@ class MultipleLoopsTest(ClusterTest):
                 self.assertLess(result["losses"][EPOCHS - 1], 0.4)
         self.assertEqual(results[0]["losses"], results[1]["losses"])
 
+    def test_a_provider_that_is_left_behind_still_ends_with_the_last_epoch(self):
+        slow, fast = Pause(0), Pause(EPOCHS * STEPS_PER_EPOCH - 1)
+        both = [
+            self.start(multi_epoch_script("epochs", lambda _, loop, pause=pause: pause(loop)), index, providers=2)
+            for index, pause in enumerate((slow, fast))
+        ]
+        fast.wait()
+        fast.release()
+        slow.release()
+        behind, ahead = self.assert_same_model(*both)
+        self.assertEqual(behind["losses"][EPOCHS - 1], ahead["losses"][EPOCHS - 1])
+
     def replace_provider_in_last_loop(self, style):
         pause = Pause(0)
         survivor = self.start(multi_epoch_script(style, only_in_epoch(3, pause)), 1, providers=2)

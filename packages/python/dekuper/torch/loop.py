@@ -78,8 +78,10 @@ class Loop(Generic[Batch]):
             batches = ResumableBatches(self._data, training.placement, skip, training.loop_index, state)
             training.get_data_state = batches.state_dict
             training.restore_random_state()
-            while not training.is_finished:
-                epoch = min(count - 1, max(epoch + 1, training.global_steps * count // training.steps))
+            while epoch < count - 1:
+                # A provider that the others have left behind still gets the last epoch, without batches.
+                reached = count if training.is_finished else training.global_steps * count // training.steps
+                epoch = min(count - 1, max(epoch + 1, reached))
                 end_step = ceil_div((epoch + 1) * training.steps, count) if epoch < count - 1 else float("inf")
                 yield epoch, self._batches_until(end_step, batches)
                 if training.global_steps < end_step and not training.is_finished:
