@@ -2,7 +2,9 @@
 
 import type { LeaseRef } from "@dekuper/protocol";
 import type { PodJson } from "./api/kubernetes-api.ts";
-import { podAnnotations } from "./objects/names.ts";
+
+/** Has the id of another pod's GPU, which this one uses too. */
+export const SHARED_GPU_ANNOTATION = "dekuper.io/shared-gpu";
 
 /** A GPU that one lease, the host, pays for, and that its guests use too. */
 export interface SharedGpu {
@@ -21,4 +23,4 @@ export const soleGpuIdOf = (visible = ""): string | undefined =>
 
 /** Returns the id of the GPU that a guest's pod was created with. */
 export const sharedGpuIdOf = (pod: PodJson | undefined): string | undefined =>
-  pod?.metadata?.annotations?.[podAnnotations.sharedGpu];
+  pod?.metadata?.annotations?.[SHARED_GPU_ANNOTATION];

@@ -1,6 +1,7 @@
 import type { Envelope, LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { LeasePodsRequest } from "../driver.ts";
+import { SHARED_GPU_ANNOTATION } from "../shared-gpu.ts";
 
 /** The label keys on the daemon's objects. Label values are limited to 63 characters, so full ids go in annotations. */
 export const labels = {
@@ -26,8 +27,7 @@ export const annotations = {
 export const podAnnotations = {
   /** The kinds of GPUs that the lease's price covers, as JSON. */
   gpuKinds: "dekuper.io/gpu-kinds",
-  /** The id of another pod's GPU, which this one uses too. */
-  sharedGpu: "dekuper.io/shared-gpu",
+  sharedGpu: SHARED_GPU_ANNOTATION,
   /** Set by a cluster that builds the pod's image first: a sentence on how far it is, or on why it has failed. */
   imageProgress: "dekuper.io/image-progress",
   imageError: "dekuper.io/image-error",
