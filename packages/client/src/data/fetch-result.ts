@@ -146,7 +146,7 @@ export async function fetchRun(options: {
     );
     const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
     const unconfirmed = found.flatMap(({ lease, status }, at) =>
-      confirmed[at] || status.handOver ? [] : [lease.node],
+      confirmed[at] || status.handOver || status.guests ? [] : [lease.node],
     );
     const { receipt, problem: receiptProblem } = await issuing;
     if (receipt !== undefined) await writeReceipt(receipt, sink);
@@ -314,10 +314,15 @@ export async function checkOnChain(
   { taskId, index, job }: NodeLeaseRef,
   { statement }: Result,
   signal: AbortSignal,
-  { keepsUntil, round, handOver }: Pick<RunStatus, "keepsUntil" | "round" | "handOver"> = {},
+  {
+    keepsUntil,
+    round,
+    handOver,
+    guests,
+  }: Pick<RunStatus, "keepsUntil" | "round" | "handOver" | "guests"> = {},
 ): Promise<boolean> {
   if (handOver !== undefined && job !== undefined) return false;
-  const until = (keepsUntil ?? handOver) === undefined ? Date.now() + MINING_TIMEOUT_MS : 0;
+  const until = (keepsUntil ?? handOver ?? guests) === undefined ? Date.now() + MINING_TIMEOUT_MS : 0;
   let lease = await market.lease(taskId, index);
   while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINING_TIMEOUT_MS)) {
     await pause(POLL_MS, signal);
