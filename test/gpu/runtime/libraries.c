@@ -33,12 +33,13 @@ CREATE(cudnnCreate) IGNORE(cudnnSetStream) LAUNCH(cudnnBackendExecute) LAUNCH(cu
 int cudnnGetStream(void *handle, void **stream) { *stream = NULL; return 0; }
 int cudnnBackendCreateDescriptor(int kind, void **out) { *out = HANDLE; return 0; }
 IGNORE(cudnnBackendDestroyDescriptor) IGNORE(cudnnBackendSetAttribute) IGNORE(cudnnBackendFinalize)
-// Each problem has one engine, which has no notes or knobs, and needs no workspace.
+// Each problem has one engine, which has no notes or knobs, and needs no workspace or shared memory.
 int cudnnBackendGetAttribute(void *descriptor, int name, int type, int64_t wanted, int64_t *count, void *values) {
-  enum { INT64 = 3, BACKEND_DESCRIPTOR = 15, ENGINECFG_KNOB_CHOICES = 302, ENGINE_KNOB_INFO = 1302 };
+  enum { INT64 = 3, BACKEND_DESCRIPTOR = 15, INT32 = 23, ENGINECFG_KNOB_CHOICES = 302, ENGINE_KNOB_INFO = 1302 };
   int is_knob = name == ENGINECFG_KNOB_CHOICES || name == ENGINE_KNOB_INFO;
   if (count) *count = type == INT64 || (type == BACKEND_DESCRIPTOR && !is_knob);
   if (type == INT64 && values) *(int64_t *)values = 0;
+  if (type == INT32 && values) *(int32_t *)values = 0;
   return 0;
 }
 
