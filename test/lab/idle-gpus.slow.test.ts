@@ -67,6 +67,7 @@ it("a lab releases an idle shell for a waiting run, and keeps one in use", {
   await using waiting = laptop.start(as("cy", "run job.yaml --wait"));
   await forgotten.until(/neither load nor input for 1m 36s, and somebody waits/);
   await waiting.until(/^begun$/m);
+  await forgotten.until(/stopped by its provider/);
   assert.match(await laptop.run(as("ada", "show shell")), /neither load nor input, and somebody was waiting/);
   await until(
     "the files are back",
@@ -75,8 +76,7 @@ it("a lab releases an idle shell for a waiting run, and keeps one in use", {
   assert.equal(readFileSync(join(laptop.home, "result-ada/output/notes.txt"), "utf8"), "notes\n");
 
   const said = await waiting.said(143);
-  assert.match(said, /A GPU stays below 10% load.*stopped by its provider: a GPU had stayed below/);
+  assert.match(said, /stopped by its provider: a GPU had stayed below.*warning: A GPU stays below 10% load/);
   assert.match(await board(), /gpu1 bo 1 0% /);
   assert.doesNotMatch(used.stdout(), /somebody waits/);
-  t.diagnostic(`${said}\n${forgotten.stdout()}`);
 });

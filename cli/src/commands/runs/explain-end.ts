@@ -48,7 +48,13 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
   const reader = session.dekuper.read(run, context.signal);
   const lastError = kind === "failed" ? await reader.lastError({ isLocalOnly: true }) : undefined;
   const error = lastError && describeError(lastError);
-  if (kind === undefined || local?.launched === undefined || run.allowance !== undefined)
+  // `dekuper run` opens no shell or notebook again.
+  if (
+    kind === undefined ||
+    kind === "unattended" ||
+    local?.launched === undefined ||
+    run.allowance !== undefined
+  )
     return { error, steps: [] };
 
   const { spec } = local.launched;

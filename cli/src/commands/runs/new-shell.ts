@@ -1,8 +1,9 @@
 /** `dekuper shell --gpu H100`: rents a machine, uploads the project and opens a shell. Leaving the shell ends the run. */
 
 import { posix } from "node:path";
+import { describeStop } from "@dekuper/client/internal/runs";
 import { SHELL_TASK } from "@dekuper/client/internal/tasks";
-import { DekuperError, isDekuperError, shellQuote } from "@dekuper/protocol";
+import { DekuperError, type EndReason, isDekuperError, shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import {
@@ -20,6 +21,9 @@ import type { TaskFlags } from "../../task/task-flags.ts";
 import { waitForRunEnd } from "./forward.ts";
 import { execInWorker } from "./session-streams.ts";
 import { waitForWorker } from "./worker.ts";
+
+/** A silent provider must not delay the stop of a shell that the user has left. */
+const STATUS_TIMEOUT_MS = 2_000;
 
 export async function newShell(
   context: CommandContext,
@@ -56,6 +60,7 @@ export async function newShell(
   const name = id.slice(0, 10);
   const runs = [started];
   return superviseInForeground(context, { runs, name: async () => name, stopsOnExit: true }, async () => {
+    let ended: EndReason | undefined;
     const open = async (): Promise<CommandResult> => {
       const worker = await waitForWorker(context, id, "0");
       progress.step("setting up", `dekuper logs ${name} -f shows that`);
@@ -85,6 +90,9 @@ export async function newShell(
       } finally {
         closed.abort();
         await watched;
+        const signal = AbortSignal.any([context.signal, AbortSignal.timeout(STATUS_TIMEOUT_MS)]);
+        ended = (await worker.session.links.ask(worker.node, "status", lease, signal).catch(() => undefined))
+          ?.ended;
       }
     };
     const answer = await open().catch((cause: unknown) => {
@@ -92,11 +100,16 @@ export async function newShell(
       const hint = `\`dekuper logs ${name}\` shows why. If the machine still runs, \`dekuper shell ${name}\` opens it, and \`dekuper stop ${name}\` ends it.`;
       throw new DekuperError(cause.code, `The shell is not open. ${cause.message}`, { hint, cause });
     });
-    progress.step("ending the run and saving its files");
-    const own = session.dekuper.handle(started.id, { by: "command" });
-    await withBackgroundRetry(context, [own], () => own.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }));
+    // A stop of our own would hide from the run's record that the provider has released it.
+    const isReleased = ended?.reason === "unattended";
+    if (!isReleased) {
+      progress.step("ending the run and saving its files");
+      const own = session.dekuper.handle(started.id, { by: "command" });
+      await withBackgroundRetry(context, [own], () => own.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }));
+    }
     progress.clear();
-    out.note(`The machine is returned. What you have saved comes to ${displayPath(local?.folder ?? ".")}.`);
+    const fate = isReleased ? describeStop(ended) : "The machine is returned.";
+    out.note(`${fate} What you have saved comes to ${displayPath(local?.folder ?? ".")}.`);
     return answer;
   });
 }
