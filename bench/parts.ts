@@ -30,6 +30,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "lab/chain": async ({ rounds }) => (await import("./lab-chain.ts")).measureLabChain(rounds),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureSpeed(rounds),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
+  "training/hangs": async () => (await import("./training/hangs.ts")).measureHangs(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
   "data/distance": async ({ rounds }) => (await import("./data/distance.ts")).measureDistance(rounds),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),

@@ -103,6 +103,8 @@ export const marketSuites: readonly Suite[] = [
       "shared-gpu": { needs: isolatedLightPods },
       "light-market": { needs: lightPods },
       pace: { needs: lightPods },
+      "hang-reports": { needs: [...isolatedLightPods, "light-torch"] },
+      healthy: { needs: ["root", "go", "gcc", "light-torch", "program:ip"] },
       receipts: { needs: lightPods },
       retire: { needs: lightPods },
       failures: { tier: "ci" },

@@ -185,6 +185,7 @@ export async function startSimulatedNode(
     },
     parts: (_, { consumer }) => parts.access(consumer),
     ...historyAnswers(({ taskId }, { consumer }) => leaseOf(taskId, consumer), counts),
+    ...{ stacks: lacking },
     ...{ has: lacking, copy: lacking, link: lacking, pause: lacking, saving: lacking, ssh: lacking },
     ...{ grant: lacking, pull: lacking, probe: lacking, ping: lacking },
     ...{ inspect: lacking, earnings: lacking, control: lacking },

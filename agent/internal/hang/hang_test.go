@@ -117,6 +117,13 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 		"a short sleep":      {"time.sleep(200)", "unclear"},
 		"the task's polling": {"while not os.path.exists('done'): time.sleep(0.05)", "unclear"},
 		"another program":    {"import subprocess\nsubprocess.run(['sleep', '600'])", "opaque"},
+		"a download by another program": {
+			"import subprocess\nsubprocess.run('while echo >>weights; do sleep 0.1; done', shell=True)", "unclear",
+		},
+		"a hang below a shell that has worked before": {
+			"os.execlp('sh', 'sh', '-c', 'head -c 200M /dev/zero | sha1sum >/dev/null; $0 -c \"import time; time.sleep(3600)\"; :', sys.executable)",
+			"waiting; 0 at <string>:1, in <module>",
+		},
 		"a loop at one line": {"for _ in range(10**6): libc.poll(None, 0, 20)", "working"},
 		"a breakpoint":       {"breakpoint()\npass", "working"},
 		"a server":           {"import socketserver as s\ns.TCPServer(('127.0.0.1', 0), s.BaseRequestHandler).serve_forever()", "working"},

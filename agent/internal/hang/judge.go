@@ -56,6 +56,7 @@ func judge(before, now sample) (look Look) {
 	raise := func(verdict Verdict) { look.Verdict = max(look.Verdict, verdict) }
 	raise(Waiting)
 	bytes := now.networkBytes - before.networkBytes
+	isAwaited := slices.ContainsFunc(ranks, (*process).waitsForProgram)
 	var pythonCPU, otherCPU time.Duration
 	for _, p := range now.processes {
 		old := before.find(p)
@@ -63,19 +64,23 @@ func judge(before, now sample) (look Look) {
 		isBusy := isBusy(p.cpu-old.cpu, elapsed, p.state, old.state)
 		switch {
 		case len(p.threads) == 0:
-			otherCPU = max(otherCPU, p.cpu)
+			if len(now.pythonsBelow(p)) == 0 {
+				otherCPU = max(otherCPU, p.ownCPU)
+			}
 			if isBusy && len(ranks) > 0 {
 				raise(Working) // A compiler or a converter is at work.
+			} else if isAwaited && p.bytes != old.bytes {
+				raise(Unclear) // It may be a slow download.
 			}
 		case isBusy && float64(p.faults-old.faults) > busyFaultsPerSecond*elapsed.Seconds():
 			raise(Working) // Native code that only waits touches no new memory.
 		case len(old.threads) == 0:
 			raise(Unclear)
 		default:
-			pythonCPU += p.cpu
+			pythonCPU += p.ownCPU
 			raise(p.judgeThreads(old, elapsed))
 			main, was := p.threads[0], old.threads[0]
-			isMainActive := main.hasRunSince(was) && !main.isPolling()
+			isMainActive := main.hasRunSince(was) && !main.isPolling() && (slices.Contains(ranks, p) || p.isHelper())
 			if isBusy || isMainActive {
 				look.Active++
 				look.IsComputing = look.IsComputing || !isMainActive || p.nativeState != old.nativeState
@@ -85,7 +90,8 @@ func judge(before, now sample) (look Look) {
 	if float64(bytes) > busyBytesPerSecond*elapsed.Seconds() {
 		raise(Working)
 	}
-	if len(ranks) == 0 || otherCPU > pythonCPU || slices.ContainsFunc(ranks, (*process).waitsForProgram) {
+	// The program that has computed most is the one that trains.
+	if len(ranks) == 0 || otherCPU > pythonCPU || isAwaited {
 		raise(Opaque)
 	}
 	// A server beside other programs may be a dashboard.

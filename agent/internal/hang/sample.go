@@ -35,7 +35,9 @@ type process struct {
 	state         byte
 	cpu           time.Duration
 	faults, bytes int64
-	interpreter   *pystack.Interpreter
+	// ownCPU leaves the children out.
+	ownCPU      time.Duration
+	interpreter *pystack.Interpreter
 	// threads has the main thread first. It is empty unless the process is a Python that could be read.
 	threads     []thread
 	nativeState uint64
@@ -96,6 +98,7 @@ func takeSample(pids []int, before sample) sample {
 			pid: pid, parentPID: int(sum(stat[1:2])), identity: stat[19] + " " + stat[25], state: stat[0][0],
 			cpu: time.Duration(sum(stat[11:15])) * tick, faults: sum(stat[7:11]), bytes: sumOf(folder+"/io", "rchar:", "wchar:"),
 		}
+		p.ownCPU = time.Duration(sum(stat[11:13])) * tick
 		old := before.find(p)
 		// A new process may not have loaded its libraries yet.
 		if p.interpreter, p.age = old.interpreter, old.age+1; p.interpreter == nil && p.age <= 2 {

@@ -172,6 +172,16 @@ export const runCommands: readonly CommandDefinition[] = [
     load: async () => (await import("../commands/runs/stats.ts")).stats,
   },
   {
+    usage: "stacks [run]",
+    about: "show where each rank's Python code is, without disturbing it (default: the newest active run)",
+    summary: "show where a run's Python code is",
+    options: [
+      ["--worker <number>", "only one worker, from 0 (default: all)"],
+      ["--all", "also launchers, data loaders and background threads"],
+    ],
+    load: async () => (await import("../commands/runs/stacks.ts")).stacks,
+  },
+  {
     usage: "attach [runs...]",
     about: "follow a run or a sweep again, and download its result (default: the newest run)",
     summary: "follow a run again, and download its result",

@@ -12,6 +12,7 @@ const REPLACING_FLAGS = {
   image: hasOwnImage,
   signal: ({ signal }) => signal !== undefined,
   idle: ({ idle }) => idle !== undefined,
+  hang: ({ hang }) => hang !== undefined,
   retries: ({ retries }) => retries !== undefined,
 } satisfies Record<string, (role: Role) => boolean>;
 

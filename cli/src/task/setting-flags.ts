@@ -14,7 +14,7 @@ import {
 } from "@dekuper/protocol";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
-const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after", "idle"] as const;
+const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image", "after", "idle", "hang"] as const;
 
 export interface SettingFlags
   extends Readonly<

@@ -89,6 +89,7 @@ export const taskOptions = [
     "signal on which the command saves, such as INT; USR1@5m comes 5m before the time limit",
   ],
   ["--retries <count>", "restart a failed command this many times, with the files that it has saved"],
+  ["--hang <time>", "restart or stop a stuck run after this long, or only `report` it (default: 10m)"],
   ["--idle <time>", "stop the run if its log is silent for this long, such as 30m"],
   "Managed runs:",
   [

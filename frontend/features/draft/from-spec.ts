@@ -63,6 +63,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     shards: spec.ownShards && "own",
     finalCheckpoint: spec.skipsFinalCheckpoint && "skip",
     idle: formatDurationField(spec.idle),
+    hang: spec.hang === 0 ? "report" : formatDurationField(spec.hang),
     retries: spec.retries,
     minUtilization: spec.minUtilization && {
       percent: spec.minUtilization.percent,

@@ -18,6 +18,7 @@ import type {
   TaskGroup,
   TaskSpec,
   VolumeKey,
+  WorkerStacks,
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -345,6 +346,15 @@ export interface ClusterDriver {
   admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentSshEndpoint | undefined>;
   /** Returns the current resource usage of a worker's container. Set `disk` to false to skip measuring its files. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;
+  /** @internal Returns where a worker's Python threads are. */
+  stacks?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStacks>;
+  /** @internal Writes a notice and the stacks of some ranks into a worker's log. `hungAttempt` will get no time to end. */
+  logStacks?(
+    key: LeaseRef,
+    rank: number,
+    order: { readonly notice?: string; readonly ranks: readonly number[]; readonly hungAttempt?: number },
+    signal: AbortSignal,
+  ): Promise<void>;
   /** @internal Deletes a lease's evicted pods, so that new pods take over their ranks. Their data is lost. */
   dismissEvicted?(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /** Ends the agents, so that the pods complete and free their machines. Their data is lost. */

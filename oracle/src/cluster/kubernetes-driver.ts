@@ -9,7 +9,9 @@ import {
   DekuperError,
   type Isolation,
   type LeaseRef,
+  type WorkerStacks,
   type WorkerStats,
+  workerStacksSchema,
   workerStatsSchema,
   workersOfSite,
 } from "@dekuper/protocol";
@@ -305,6 +307,20 @@ class KubernetesDriver implements ClusterDriver {
     return withDriverErrors("report the worker's resource usage", async () => {
       const link = await this.worker(key, rank, signal);
       return workerStatsSchema.parse(await link.ask({ method: "GET", path: `/stats?disk=${disk}` }, signal));
+    });
+  }
+
+  stacks(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStacks> {
+    return withDriverErrors("read the worker's stacks", async () => {
+      const link = await this.worker(key, rank, signal);
+      return workerStacksSchema.parse(await link.ask({ method: "GET", path: "/stacks" }, signal));
+    });
+  }
+
+  logStacks(key: LeaseRef, rank: number, body: object, signal: AbortSignal): Promise<void> {
+    return withDriverErrors("write to the worker's log", async () => {
+      const link = await this.worker(key, rank, signal);
+      await link.ask({ method: "POST", path: "/stacks", body }, signal);
     });
   }
 

@@ -1,6 +1,7 @@
 /** What a driver reports about a lease. */
 import type { LeaseRef, WorkerIncident } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import type { AgentState } from "./agents/agent-state.ts";
 import type { GpuDevice } from "./gpu-devices.ts";
 
 /**
@@ -14,6 +15,8 @@ import type { GpuDevice } from "./gpu-devices.ts";
  * - `gone`: the pods are gone for good
  */
 export type LeaseStage = "pending" | "ready" | "running" | "ended" | "gone";
+
+export type WorkerStandstill = NonNullable<AgentState["standstill"]>;
 
 /** One worker of a lease. */
 export interface WorkerObservation {
@@ -40,6 +43,8 @@ export interface WorkerObservation {
   readonly exitCode?: number;
   /** @internal The incidents of that attempt. They belong only in the encrypted result. */
   readonly incidents?: readonly WorkerIncident[];
+  /** @internal Set while the command makes no progress. */
+  readonly standstill?: WorkerStandstill;
 }
 
 /** How an attempt ended. */

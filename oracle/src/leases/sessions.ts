@@ -14,10 +14,10 @@ import type { Caller, RequestHandlers, SessionHandlers } from "../peers/peer.ts"
 import { phaseOf } from "./run-status.ts";
 import type { RunService } from "./runs.ts";
 
-type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
+type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "stacks" | "admitSsh">;
 
 /** Gives consumers shell, port and SSH access to their running workers, and reports the workers' resource usage. */
-export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "stats" | "ssh"> {
+export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "stats" | "stacks" | "ssh"> {
   private readonly driver: SessionDriver;
   private readonly runs: Pick<RunService, "find">;
   private readonly chunkServer: Pick<ChunkServer, "route">;
@@ -65,6 +65,11 @@ export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "s
 
   async stats({ rank, ...lease }: RequestOf<"stats">, caller: Caller): Promise<WorkerStats> {
     return this.driver.stats(this.running(lease, rank, caller, "WRONG_STATE"), rank, caller.signal);
+  }
+
+  async stacks({ rank, ...lease }: RequestOf<"stacks">, caller: Caller): Promise<AnswerOf<"stacks">> {
+    const key = this.running(lease, rank, caller, "WRONG_STATE");
+    return (await this.driver.stacks?.(key, rank, caller.signal)) ?? { stacks: [] };
   }
 
   /**

@@ -24,6 +24,7 @@ import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { GpuGuests } from "./gpu-guests.ts";
+import type { HangWatch } from "./hang/hang-watch.ts";
 import type { IdleWatch } from "./idle-watch.ts";
 import type { KeyWaits } from "./key-waits.ts";
 import type { LeaseVolumes } from "./lease-volumes.ts";
@@ -50,6 +51,7 @@ export interface LeaseReconcilerDeps {
   readonly actions: LeaseActions;
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
+  readonly hangs: Pick<HangWatch, "consider" | "isRestartDue" | "forget" | "settled">;
   readonly guests: Pick<GpuGuests, "review" | "factsOf" | "forget">;
   readonly waste: Pick<WasteWatch, "review" | "forget" | "settled">;
   readonly keyWaits: Pick<KeyWaits, "silentFor" | "forget">;
@@ -102,6 +104,7 @@ export class LeaseReconciler {
       const { links, cluster, chain, idle } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
       idle.consider(record, cluster.find(record), signal);
+      this.deps.hangs.consider(record, signal);
       const facts = this.factsOf(record);
       if (isClaimDue(facts, this.deps.reader.now())) this.claim(record);
       if (!this.isWaiting(leaseName(record))) this.step(record, facts, signal);
@@ -132,6 +135,7 @@ export class LeaseReconciler {
       links?.settled(),
       idle.settled(),
       usage.settled(),
+      this.deps.hangs.settled(),
       this.deps.waste.settled(),
     ]);
   }
@@ -226,6 +230,7 @@ export class LeaseReconciler {
       this.deps.guests.forget(record);
       this.deps.times.forget(record);
       this.deps.usage.forget(record);
+      this.deps.hangs.forget(record);
       this.deps.waste.forget(record);
       links?.forget(record);
       this.warned.delete(leaseName(record));
@@ -253,6 +258,7 @@ export class LeaseReconciler {
         consumerSilentFor: this.deps.keyWaits.silentFor(record),
         copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),
+        isHung: this.deps.hangs.isRestartDue(record),
         ...this.deps.guests.factsOf(record),
         isClaiming: queue.isPending({ name: "claim", args }),
         isCompleting: queue.isPending({ name: "complete", args }),

@@ -8,6 +8,7 @@ import { Buckets } from "../leases/bucket/buckets.ts";
 import { ChainView } from "../leases/chain-view.ts";
 import { ExtensionSigner } from "../leases/extensions.ts";
 import { GpuGuests } from "../leases/gpu-guests.ts";
+import { HangWatch } from "../leases/hang/hang-watch.ts";
 import { IdleWatch } from "../leases/idle-watch.ts";
 import { KeyWaits } from "../leases/key-waits.ts";
 import { LeaseVolumes } from "../leases/lease-volumes.ts";
@@ -152,7 +153,14 @@ export function runLeases(
     ...shared,
     taskData,
     logs,
-    ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
+    ask: async (lease, member, until) => (await nodeLinks?.links.ask(lease, member, until))?.silentSeconds,
+    onChange: () => loop.wake(),
+  });
+  const hangs = new HangWatch({
+    ...shared,
+    taskData,
+    times,
+    ask: async (lease, member, until) => nodeLinks?.links.ask(lease, member, until),
     onChange: () => loop.wake(),
   });
   const keyWaits = new KeyWaits(base.clock);
@@ -164,6 +172,7 @@ export function runLeases(
     chain: leases,
     actions,
     idle,
+    hangs,
     times,
     usage,
     logs,
@@ -177,7 +186,10 @@ export function runLeases(
   const loop = new LeaseLoop({ ...shared, chain: leases, steps, waiting, pollMs: config.pollInterval });
   if (nodeLinks !== undefined) {
     nodeLinks.onChange = () => loop.wake();
-    nodeLinks.silenceOf = (record) => idle.answerFor(record);
+    nodeLinks.progressOf = (record) => ({
+      silentSeconds: idle.answerFor(record),
+      standstill: hangs.answerFor(record),
+    });
   }
   resumeAfterReboot(journal);
   life.run(loop.run(signal));
@@ -212,7 +224,7 @@ export function runLeases(
       const throttledGpus = throttling.of(record);
       const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));
       const others = guests.of(record).slice(-MAX_PER_GPU); // finished ones may still be leaving
-      const alerts = [...waste.alertsOf(record)];
+      const alerts = [...hangs.alertsOf(record), ...waste.alertsOf(record)];
       return {
         ...(alerts.length > 0 && { alerts }),
         ...(others.length > 0 && { guests: others }),

@@ -6,10 +6,9 @@ import type { DialPolicy } from "../peers/guard/policy.ts";
 import { relayAddresses } from "../peers/mesh/addresses.ts";
 import { ConnectionCache } from "../peers/mesh/connection-cache.ts";
 import { BandwidthMeter } from "../peers/mesh/measures.ts";
-import { MeshService } from "../peers/mesh/mesh.ts";
+import { type MeshDeps, MeshService } from "../peers/mesh/mesh.ts";
 import { MeshRelay } from "../peers/mesh/relay.ts";
 import type { PeerNode } from "../peers/peer-node.ts";
-import type { LeaseRecord } from "../storage/journal/leases.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** The services that connect this provider's workers to those of other providers. */
@@ -22,8 +21,7 @@ export interface NodeMesh {
   peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
   /** Called when a lease may be able to start. */
   onChange?: () => void;
-  /** Returns the seconds since a lease last wrote to its log. */
-  silenceOf?: (record: LeaseRecord) => number | undefined;
+  progressOf?: MeshDeps["progressOf"];
 }
 
 /** Starts the mesh relay. Returns undefined if its executable is missing, and the node then refuses multi-provider runs. */
@@ -84,7 +82,7 @@ export async function openMesh(
       if (opened.peer === undefined) throw new Error("the peer node has not started");
       return opened.peer.ask(other, request, signal);
     },
-    silenceOf: (record) => opened.silenceOf?.(record),
+    progressOf: (record) => opened.progressOf?.(record) ?? {},
     now: () => reader.now(),
     onChange: () => opened.onChange?.(),
     log,

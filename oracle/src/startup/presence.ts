@@ -108,6 +108,7 @@ export async function startPeerService(
       return {};
     },
     stats: (request, caller) => sessions.stats(request, caller),
+    stacks: (request, caller) => sessions.stacks(request, caller),
     ssh: (request, caller) => sessions.ssh(request, caller),
     inspect: (request, caller) => owner.inspect(request, caller),
     earnings: (request, caller) => owner.earnings(request, caller),

@@ -39,6 +39,7 @@ export type { RunOverview } from "./run/overview.ts";
 export type { Proposal } from "./run/proposal.ts";
 export type { Advice } from "./run/read/advice.ts";
 export type { RunDetails } from "./run/read/details.ts";
+export type { StacksOfWorker } from "./run/read/stacks.ts";
 export type { Phase } from "./run/record.ts";
 export type { RunHandle, RunResult } from "./run/run-handle.ts";
 export type { RunOptions } from "./run/submission.ts";

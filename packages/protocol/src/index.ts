@@ -358,6 +358,7 @@ export {
   MAX_LONG_GRACE_SECONDS,
   MAX_RUN_SECONDS,
   MAX_SPEC_BYTES,
+  MIN_HANG_SECONDS,
   RESERVED_ENV,
   type RunInput,
   saveLimitOf,
@@ -523,6 +524,7 @@ export {
   type EndReason,
   FROM_SCRATCH_FRACTION,
   isAbsent,
+  isStepOverdue,
   type JobRef,
   jobRefOf,
   type LeaseRef,
@@ -555,6 +557,18 @@ export {
   overdueWarning,
   restartOutputOf,
 } from "./wire/snapshots.ts";
+export {
+  describeRanks,
+  groupPlaces,
+  MAX_PLACES,
+  type Place,
+  rankPlaceSchema,
+  type Standstill,
+  standstillTimesSchema,
+  type ThreadStack,
+  type WorkerStacks,
+  workerStacksSchema,
+} from "./wire/stacks.ts";
 export { stopLibp2p } from "./wire/stop-libp2p.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export {

@@ -64,6 +64,7 @@ def plan(
     signal: str | None = None,
     retries: int | None = None,
     idle: str | None = None,
+    hang: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
     previous: bool = False,
@@ -88,7 +89,7 @@ def plan(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
@@ -125,6 +126,7 @@ def run(
     signal: str | None = None,
     retries: int | None = None,
     idle: str | None = None,
+    hang: str | None = None,
     resume: bool | str = False,
     earlier: bool = False,
     previous: bool = False,
@@ -171,7 +173,7 @@ def run(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
@@ -217,6 +219,7 @@ def sweep(
     signal: str | None = None,
     retries: int | None = None,
     idle: str | None = None,
+    hang: str | None = None,
     env: Mapping[str, str] | None = None,
     to: Path | None = None,
     if_running: Literal["replace", "new"] | None = None,
@@ -249,7 +252,7 @@ def sweep(
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
     flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle)
+    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
     flags += _to_flags(after=_name_of(after))
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)

@@ -42,6 +42,11 @@ class Run:
         """
         return answer(["show", self.id, *(f"--metric={name}" for name in metrics)])
 
+    def stacks(self) -> list[Json]:
+        """Returns the `stacks` of each worker's Python threads, without disturbing them. Those of ranks have a `place`."""
+        workers: list[Json] = answer(["stacks", self.id])["workers"]
+        return workers
+
     def follow(self) -> Iterator[LogPiece]:
         """Yields the run's log from the beginning, and keeps following it until the task's command exits."""
         for event in events(["logs", self.id, "--follow"]):

@@ -16,6 +16,7 @@ const DEBUG_KEEP_SECONDS = 900;
 const REPEATING_ENDS: readonly EndKind[] = [
   "failed",
   "idle",
+  "stuck",
   "no-gpu",
   "diverged",
   "cannot-finish",

@@ -1,4 +1,4 @@
-import { incidentsSchema, PROTOCOL } from "@dekuper/protocol";
+import { incidentsSchema, PROTOCOL, rankPlaceSchema, standstillTimesSchema } from "@dekuper/protocol";
 import { z } from "zod";
 import { gpuDeviceSchema } from "../gpu-devices.ts";
 
@@ -48,6 +48,11 @@ const agentStateSchema = z.object({
   isCommitting: z.boolean().optional(),
   /** True while the task's setup script runs. */
   isInSetup: z.boolean().optional(),
+  /** Set while the command makes no progress. Its places are the consumer's private data. */
+  standstill: standstillTimesSchema
+    .extend({ ranks: z.array(rankPlaceSchema).max(64).optional() })
+    .optional()
+    .catch(undefined),
   /** True if the command failed for lack of inputs that it had deleted before its restart, and another restart brings them back. */
   awaitsInputs: z.boolean().optional(),
   /** Seconds by which the attempt's time limit was extended. */

@@ -113,6 +113,7 @@ function observeWorker(worker: Worker, place: number): WorkerObservation {
     podName: pod?.metadata?.name,
     podUid: pod?.metadata?.uid,
     exitCode: state?.exitCode,
+    standstill: state?.standstill,
     incidents: place < 0 ? undefined : incidentsOf(worker),
   });
 }

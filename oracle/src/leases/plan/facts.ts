@@ -105,6 +105,8 @@ export interface NodeFacts {
   readonly copiedAgo?: number | undefined;
   /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */
   readonly silence?: LogSilence | undefined;
+  /** True if the commands are stuck, and have a snapshot from which they may get further. */
+  readonly isHung?: boolean | undefined;
   /** True while other leases use the GPU that this one pays for. */
   readonly hasGuests?: boolean | undefined;
   /** True while a guest of another lease may still be using a GPU of this one. */

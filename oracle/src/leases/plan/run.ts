@@ -79,6 +79,7 @@ export function planRun(facts: LeaseFacts, now: ChainTimeSeconds): Plan {
     const plan = planRunning(record, lease, pendingFor);
     const { silence } = facts.node;
     if (plan.kind === "wait" && silence !== undefined && isIdle(silence)) return stopPlan("idle");
+    if (plan.kind === "wait" && facts.node.isHung) return actionPlan("restart");
     const isExtended = runExtensionSeconds(facts.terms, record) > (lease.extendedSeconds ?? 0);
     return plan.kind === "wait" && isExtended ? actionPlan("extend") : plan;
   }

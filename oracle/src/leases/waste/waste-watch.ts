@@ -281,7 +281,7 @@ const mainLossOf = ({ losses }: WatchedRun): LossReader | undefined =>
   [...losses.values()].sort((one, other) => other.lines - one.lines)[0];
 
 /** Tells whether the current attempt's commands run, and nobody has told them to end. */
-const isRunning = (
+export const isRunning = (
   { steps, attempt, pause, stopCause, run, left }: LeaseRecord,
   seen: LeaseObservation | undefined,
 ): boolean =>

@@ -46,8 +46,8 @@ export interface MeshDeps extends LinkRequestDeps {
   readonly connections: ConnectionCache;
   /** Returns the addresses at which other nodes can reach this node's mesh relay. */
   readonly addresses: () => readonly string[];
-  /** Returns the seconds since a lease last wrote to its log, if known. */
-  readonly silenceOf?: (record: LeaseRecord) => number | undefined;
+  /** Returns for how long a lease has been silent, and without progress. */
+  readonly progressOf?: (record: LeaseRecord) => Pick<AnswerOf<"link">, "silentSeconds" | "standstill">;
   /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
   /** Called when a lease may be able to start. */
@@ -184,20 +184,16 @@ export class MeshService {
         `${node} has no lease of the same run as ${leaseName(lease)}, or this node does not know it yet.`,
       );
     if (member !== undefined) this.entries.get(leaseName(lease))?.group?.heardFrom(member);
-    const silentSeconds = this.deps.silenceOf?.(record);
+    const { silentSeconds, standstill } = this.deps.progressOf?.(record) ?? {};
     return {
       key: keys.publicKeyOf(lease),
       door: [...addresses()],
       token: keys.relayTokenOf(lease, caller),
       hasFinished: ["Success", "Diverged"].includes(record.result?.statement.outcome ?? ""),
       ...(silentSeconds === undefined ? {} : { silentSeconds }),
+      ...(standstill && { standstill }),
       ...(end && { end }),
     };
-  }
-
-  /** Asks another provider how many seconds its log has been silent. Undefined if it does not know. */
-  async silenceAt(record: LeaseRecord, member: Member, signal: AbortSignal): Promise<number | undefined> {
-    return (await this.ask(record, member, signal)).silentSeconds;
   }
 
   /** Discards the connection statistics of a lease that has ended. */
@@ -226,11 +222,8 @@ export class MeshService {
     return { ...entry, group, neighbours: group.peers };
   }
 
-  private ask(
-    record: LeaseRecord,
-    { node, taskId, index }: Member,
-    signal: AbortSignal,
-  ): Promise<AnswerOf<"link">> {
+  /** Asks another provider of the run or group about its lease. */
+  ask(record: LeaseRecord, { node, taskId, index }: Member, signal: AbortSignal): Promise<AnswerOf<"link">> {
     const { group } = record.envelope;
     const from = { taskId: record.taskId, index: record.index };
     const request = { taskId, index, from, ...(group && { group: { id: group.id, seat: group.seat } }) };

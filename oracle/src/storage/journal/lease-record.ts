@@ -5,6 +5,7 @@
  */
 
 import type {
+  Alert,
   AttemptTime,
   Digest,
   EndReason,
@@ -246,6 +247,13 @@ export interface LeaseRecord {
   readonly retries?: { readonly limit: number; readonly used: number; readonly attempt?: number } | undefined;
   /** Set while the training loss stays NaN or infinite: since which Unix time, and for at least how many steps. */
   readonly divergence?: { readonly since: number; readonly steps: number } | undefined;
+  /** The latest hang that has ended an attempt, the last step of that attempt, and how many hangs the run has had. */
+  readonly hang?: {
+    readonly alert: Alert;
+    readonly attempt: number;
+    readonly step?: number | undefined;
+    readonly count: number;
+  };
   /** The checkpoint that the current attempt resumes from. If undefined, it uses the one that the consumer sent, if any. */
   readonly resume?: Digest;
   /** The output bundle of an earlier attempt that was restored for the current attempt. */

@@ -219,6 +219,13 @@ export class LeaseJournal {
     this.change(lease, () => ({ divergence }));
   }
 
+  recordHang(lease: LeaseRef, latest: Omit<NonNullable<StoredLeaseState["hang"]>, "count">): void {
+    this.change(lease, ({ hang, round }) => {
+      const isOfThisRun = hang !== undefined && hang.attempt >= (round?.firstAttempt ?? 1);
+      return { hang: { ...latest, count: isOfThisRun ? hang.count + 1 : 1 } };
+    });
+  }
+
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
     this.change(lease, (facts) => ({
       attempts,

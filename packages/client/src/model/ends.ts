@@ -94,6 +94,12 @@ const RULES = {
     next: "resume",
     cause: "its log was silent for longer than `idle` allows",
   },
+  stuck: {
+    isFailure: true,
+    label: "stuck",
+    next: "resume",
+    cause: "it was stuck, and had no snapshot from which it could get further",
+  },
   "cannot-finish": {
     isFailure: true,
     label: "began again",
@@ -224,6 +230,7 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   requested: "stopped",
   replaced: "replaced",
   idle: "idle",
+  stuck: "stuck",
   "cannot-finish": "cannot-finish",
   "trains-on-cpu": "trains-on-cpu",
   underused: "underused",

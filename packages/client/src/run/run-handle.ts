@@ -28,6 +28,7 @@ import type { Advice } from "./read/advice.ts";
 import type { RunDetails } from "./read/details.ts";
 import type { Metrics } from "./read/metrics.ts";
 import { type LogOptions, RunReader, requireNotSuperseded } from "./read/reader.ts";
+import type { StacksOfWorker } from "./read/stacks.ts";
 import {
   isOpenRequest,
   type RunRecord,
@@ -239,6 +240,11 @@ export class RunHandle {
    */
   async metrics(wanted: readonly string[] = []): Promise<Metrics> {
     return (await this.#reader()).metrics(wanted);
+  }
+
+  /** Returns where each worker's Python threads are, without disturbing them. Throws `WRONG_STATE` unless the run is running. */
+  async stacks(): Promise<StacksOfWorker[]> {
+    return (await this.#reader()).stacks();
   }
 
   /** Returns what a failed run was short of. Undefined if it did not fail, or if nothing shows why. */

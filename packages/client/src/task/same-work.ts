@@ -41,6 +41,7 @@ export function isSameSpec(left: Work, right: Work): boolean {
     isStrict: _strict,
     perGpu: _perGpu,
     retries: _retries,
+    hang: _hang,
     isInteractive: _interactive,
     minUtilization: _utilization,
     // These follow from what the lab shares today.

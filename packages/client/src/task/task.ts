@@ -257,6 +257,7 @@ export async function prepareTask(
     ...(signal && { signal }),
     idle: parseOrDefault(file.idle, parseSeconds, 0),
     ...(interactiveKindOf(command.text) && { isInteractive: true }),
+    ...(file.hang !== undefined && { hang: file.hang === "report" ? 0 : parseSeconds(file.hang) }),
     ...(file.retries && { retries: file.retries }),
     ...(file.minUtilization && {
       minUtilization: {

@@ -46,6 +46,7 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
   "spec",
   "note",
   "stats",
+  "stacks",
   "usage",
   "volumes",
   "saves",

@@ -21,7 +21,13 @@ import { ROLE_NAME_PATTERN, type TaskGroup } from "../task/group.ts";
 import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
 import { MAX_PER_GPU } from "../task/shared-gpu.ts";
-import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RETRIES, MAX_RUN_SECONDS } from "../task/spec.ts";
+import {
+  MAX_KEEP_SECONDS,
+  MAX_LONG_GRACE_SECONDS,
+  MAX_RETRIES,
+  MAX_RUN_SECONDS,
+  MIN_HANG_SECONDS,
+} from "../task/spec.ts";
 import { parseStopSignal } from "../task/stop-signal.ts";
 import { templateNames } from "../task/templates.ts";
 import { inputSchema } from "./input.ts";
@@ -72,6 +78,7 @@ const NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const INVALID_VOLUMES_MESSAGE =
   "expected lower-case names with their folders, such as { data: /data }; files of your machine go under inputs";
 const INVALID_PER_GPU_MESSAGE = `expected a number of jobs from 1 to ${MAX_PER_GPU}`;
+const INVALID_HANG_MESSAGE = "expected a time of at least 1m, such as 30m, or report";
 const INVALID_RETRIES_MESSAGE = `expected a number of restarts from 0 to ${MAX_RETRIES}`;
 const INVALID_PERCENT_MESSAGE = "expected a percentage from 1 to 100, such as 10";
 const INVALID_NODE_MESSAGE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
@@ -402,6 +409,22 @@ const fieldsSchema = z.strictObject({
     .optional()
     .describe(
       "Stops the task if its log is silent for this long, also while your machine is off. With several providers, all logs must be silent. Default: never.",
+    ),
+  hang: z
+    .union(
+      [
+        z.literal("report"),
+        durationSchema(MAX_RUN_SECONDS, "30m").refine((time) => parseSeconds(time) >= MIN_HANG_SECONDS, {
+          error: INVALID_HANG_MESSAGE,
+          when: ({ issues }) => issues.length === 0,
+        }),
+      ],
+      INVALID_HANG_MESSAGE,
+    )
+    .optional()
+    .meta({ examples: ["30m"] })
+    .describe(
+      "How long a [stuck run](../guides/stuck-runs.md) waits before it restarts from its snapshot, or else saves and stops. With `report`, it keeps running. Default: 10m.",
     ),
   retries: z
     .int(INVALID_RETRIES_MESSAGE)

@@ -44,6 +44,9 @@ export const MAX_RUN_SECONDS = 30 * 86_400;
 /** Maximum time that a node keeps idle pods warm for the next run, in seconds. */
 export const MAX_KEEP_SECONDS = 86_400;
 
+/** The shortest standstill that is reported, and so the least that a task's `hang` can be, in seconds. */
+export const MIN_HANG_SECONDS = 60;
+
 /** The most restarts after a crash that a task can ask for. */
 export const MAX_RETRIES = 100;
 
@@ -164,6 +167,8 @@ const specFieldsSchema = passthroughObject({
    * the run.
    */
   idle: count(MAX_RUN_SECONDS),
+  /** The seconds after which the node restarts or stops a stuck run, or 0 if it only reports it. Default: ten minutes. */
+  hang: count(MAX_RUN_SECONDS).optional(),
   /** Set for a shell or a notebook, which a node with a queue releases if it is idle while others wait. */
   isInteractive: z.literal(true).optional(),
   /** How often a failed command restarts from its snapshot, beyond the restarts that a new checkpoint earns it. */

@@ -37,6 +37,7 @@ import {
 } from "./run-status.ts";
 import { sharedPathsChannel } from "./shared-paths.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
+import { standstillSchema, workerStacksSchema } from "./stacks.ts";
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
 
@@ -427,6 +428,13 @@ export const channels = {
   },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
   stats: { caller: "consumer", request: workerRefSchema, answer: workerStatsSchema },
+  /** Reports where one worker's Python threads are, without disturbing them. */
+  stacks: {
+    caller: "consumer",
+    request: workerRefSchema,
+    answer: workerStacksSchema,
+    answerBytes: 4 * 1024 * 1024,
+  },
   /**
    * Measures the direct connection to another node, which must have a mesh relay in its registration. Measurements are
    * cached for 10 minutes.
@@ -458,12 +466,15 @@ export const channels = {
       hasFinished: z.boolean(),
       /** For how long the lease's log has been silent. Missing if the node does not know, or the task has no `idle`. */
       silentSeconds: count(2 ** 32).optional(),
+      /** Set while none of the lease's workers makes progress. */
+      standstill: standstillSchema.optional(),
       /**
        * Set once the commands of a replica are over at this provider. `isFinal` is false if the replica may continue at
        * another one, and true if it has ended for good.
        */
       end: z.object({ isFinal: z.boolean() }).optional(),
     }),
+    answerBytes: 4 * MAX_HEADER_BYTES,
   },
   /**
    * Uploads an encrypted chunk. If the node responds that it lacks the chunk, the client sends the bytes and gets a second

@@ -9,6 +9,7 @@ export type KnownEndReason =
   | "requested"
   | "replaced"
   | "idle"
+  | "stuck"
   | "cannot-finish"
   | "trains-on-cpu"
   | "underused"

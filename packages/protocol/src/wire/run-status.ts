@@ -111,6 +111,12 @@ const attemptPaceSchema = z.object({
   countsEpochs: z.boolean().optional(),
 });
 
+/** Tells whether a step is overdue, which it is after twice the longest recent wait for one and another minute. */
+export const isStepOverdue = (
+  { longestGap }: { readonly longestGap: number },
+  silentSeconds: number,
+): boolean => silentSeconds > 2 * longestGap + 60;
+
 /**
  * When an attempt's commands ran. `to` is unset while they are running. `steps` is unset if the first worker logs no
  * increasing step numbers.

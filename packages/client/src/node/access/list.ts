@@ -142,6 +142,7 @@ const FIELDS: Readonly<Record<keyof typeof taskFileSchema.shape, Lister>> = {
   prepaid: NOTHING,
   rate: NOTHING,
   idle: NOTHING,
+  hang: NOTHING,
   retries: NOTHING,
   minUtilization: NOTHING,
   /** The schema refuses the kinds about access. */

@@ -4,6 +4,7 @@ import {
   costOf,
   formatCost,
   formatSeconds,
+  isStepOverdue,
   MAX_RUN_SECONDS,
   type RunStatus,
   type Token,
@@ -58,8 +59,6 @@ type PacedRun = Pick<
   "phase" | "ratePerHour" | "cost" | "atMost" | "timeLimitAt" | "controller" | "record"
 >;
 
-/** A step is overdue after `factor` times the longest recent wait for one, plus `seconds`. */
-const OVERDUE = { factor: 2, seconds: 60 } as const;
 /**
  * An extension adds this share of the remaining time, because many schedules slow down later, and these seconds for a last
  * save. Unused time costs nothing.
@@ -101,8 +100,7 @@ export function paceOf(from: {
   if (step >= total) return { ...pace, unknownEnd: isPerEpoch ? "per-epoch" : "finished" };
   const silence = Math.max(0, now - report.at);
   const secondsLeft = Math.ceil((total - step) * secondsPerStep - silence);
-  if (secondsLeft <= 0 || silence > OVERDUE.factor * report.longestGap + OVERDUE.seconds)
-    return { ...pace, unknownEnd: "stalled" };
+  if (secondsLeft <= 0 || isStepOverdue(report, silence)) return { ...pace, unknownEnd: "stalled" };
   if (secondsLeft > MAX_FORECAST_SECONDS) return { ...pace, unknownEnd: "too-far" };
   const forecast = {
     secondsLeft,

@@ -54,6 +54,7 @@ import { type RunDetails, readDetails } from "./details.ts";
 import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
+import { readStacks, type StacksOfWorker } from "./stacks.ts";
 import { readTraining, type Training } from "./training.ts";
 
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
@@ -112,6 +113,19 @@ export class RunReader {
     );
     return joinAlerts(
       answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value.alerts) || []),
+    );
+  }
+
+  /** Returns where the Python threads of some workers are, by default of all. */
+  async stacks(workers?: readonly number[]): Promise<StacksOfWorker[]> {
+    if (this.run.leases.length === 0) throw new DekuperError("WRONG_STATE", "The run has no provider.");
+    requireNotSuperseded(this.#run);
+    const count = await this.workerCount();
+    return readStacks(
+      this.access.links,
+      this.run,
+      { workers: workers ?? [...Array(count).keys()], count },
+      this.#signal,
     );
   }
 
