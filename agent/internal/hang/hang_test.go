@@ -128,6 +128,8 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 		"a breakpoint":       {"breakpoint()\npass", "working"},
 		"a server":           {"import socketserver as s\ns.TCPServer(('127.0.0.1', 0), s.BaseRequestHandler).serve_forever()", "working"},
 		"a server's thread":  {"import asyncio\nthreading.Thread(target=asyncio.new_event_loop().run_forever).start()\ntime.sleep(3600)", "working"},
+		// Since 3.15, such a loop has no iterator, and keeps its index in the frame.
+		"a loop over a list of equal items": {"for _ in [None] * 10**6: libc.poll(None, 0, 20)", "working"},
 		"a thread at work": {
 			"def validate():\n    for _ in range(10**6): libc.poll(None, 0, 20)\nt = threading.Thread(target=validate); t.start(); t.join()",
 			"working",

@@ -55,6 +55,11 @@ var layouts = map[int]layout{
 		back: 8, code: 0, instruction: 56, owner: 74, slots: 80,
 		locals: 72, stackSize: 64, file: 112, name: 120, firstLine: 68, lineTable: 136, bytecode: 208, ascii: 40, unicode: 56,
 	},
+	15: {
+		minor: 15, interpreter: 40, threads: 72, pthread: 176, frame: 72,
+		back: 8, code: 0, instruction: 56, owner: 74, slots: 80,
+		locals: 72, stackSize: 64, file: 112, name: 120, firstLine: 68, lineTable: 136, bytecode: 208, ascii: 40, unicode: 56,
+	},
 }
 
 func beforeInlinedFrames(minor int, instruction, slots uint64) layout {

@@ -118,7 +118,7 @@ func (r *reader) frameAt(address uint64, header []byte) Frame {
 	return Frame{code.file, code.name, lineAt(r.minor, code.lineTable, code.firstLine, offset), maphash.Bytes(seed, state)}
 }
 
-// untagged removes the flags that Python 3.14 keeps in the low bits of a reference.
+// untagged removes the flags that Python keeps in the low bits of a reference since 3.14.
 func untagged(reference uint64) uint64 { return reference &^ 3 }
 
 // positionOf returns the bytes that hold an iterator's position, and nothing for any other object. Other objects may

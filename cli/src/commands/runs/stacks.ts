@@ -63,7 +63,7 @@ export function printStacks(out: Terminal, workers: readonly StacksOfWorker[], a
   const silent = workers.filter(({ stacks }) => stacks === undefined).map(({ worker }) => `worker-${worker}`);
   if (silent.length > 0) out.warningParagraph(`No answer from ${silent.join(", ")}.`);
   if (threads.length === 0)
-    out.paragraph("No process runs CPython 3.8 to 3.14, so there are no stacks to show.");
+    out.paragraph("No process runs CPython 3.8 to 3.15, so there are no stacks to show.");
   else if (!all && others.length > 0) {
     out.line();
     out.line(out.dim("--all adds launchers, data loaders and background threads."));
