@@ -56,7 +56,7 @@ const lightPods: readonly Need[] = ["contracts", "light"];
 /** For tasks that use fixed paths in their files, or that span providers. */
 const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
 const ownHub: readonly Need[] = [...isolatedLightPods, "root", "program:ip", "program:openssl"];
-const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
+const standInDriver: readonly Need[] = ["root", "gcc", "gcc-c23", "program:mmdebstrap"];
 
 /** The longest come first, so that short ones fill the end. */
 export const marketSuites: readonly Suite[] = [

@@ -56,7 +56,9 @@ export const CHROMIUM_FLAGS: readonly string[] = [
 export function chromiumEnvironment(): NodeJS.ProcessEnv {
   if (process.platform !== "linux" || unless("gcc")) return process.env;
   const library = join(scratchFolder(), "steady-network.so");
-  execFileSync("gcc", ["-shared", "-fPIC", "-o", library, join(import.meta.dirname, "steady-network.c")]);
+  const source = join(import.meta.dirname, "steady-network.c");
+  // GCC 12 knows C23 only by this name.
+  execFileSync("gcc", ["-std=gnu2x", "-shared", "-fPIC", "-o", library, source]);
   return { ...process.env, LD_PRELOAD: library };
 }
 

@@ -12,14 +12,14 @@ typedef struct {
 #include "machine.h" // Generated: defines CARDS, DRIVER_VERSION and DRIVER_CUDA.
 
 static const Card installed[] = {CARDS};
-#define INSTALLED (sizeof installed / sizeof *installed)
+constexpr size_t INSTALLED = sizeof installed / sizeof *installed;
 
-static int can_open(const char *path) { return access(path, R_OK | W_OK) == 0; }
+static bool can_open(const char *path) { return access(path, R_OK | W_OK) == 0; }
 
 // WSL has one device file for all cards.
-static int is_wsl(void) { return can_open("/dev/dxg"); }
+static bool is_wsl(void) { return can_open("/dev/dxg"); }
 
-static int is_visible(const Card *card) {
+static bool is_visible(const Card *card) {
   char path[32];
   snprintf(path, sizeof path, "/dev/nvidia%u", card->minor);
   return is_wsl() || (can_open("/dev/nvidiactl") && can_open(path));

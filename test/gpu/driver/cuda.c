@@ -6,7 +6,7 @@
 enum { INVALID_VALUE = 1, NOT_INITIALIZED = 3, NO_DEVICE = 100, NO_BINARY_FOR_GPU = 209, UNKNOWN_ERROR = 999 };
 
 // Indexes in CUDA_VISIBLE_DEVICES select all cards.
-static int is_selected(const Card *card) {
+static bool is_selected(const Card *card) {
   const char *list = getenv("CUDA_VISIBLE_DEVICES");
   return is_visible(card) && (!list || strstr(list, card->uuid) || (*list >= '0' && *list <= '9'));
 }
@@ -29,7 +29,7 @@ static char *setting(const char *name) {
   else if (!strcmp(name, "CAPABILITY")) value = first ? first->capability : 0;
   else if (!strcmp(name, "DRIVER")) value = DRIVER_CUDA;
   else if (!strcmp(name, "INIT")) value = !count ? NO_DEVICE : is_wsl() || can_open("/dev/nvidia-uvm") ? 0 : UNKNOWN_ERROR;
-  else return NULL;
+  else return nullptr;
   snprintf(text, sizeof text, "%u", value);
   return text;
 }
@@ -48,7 +48,7 @@ static char *setting(const char *name) {
 #undef cuLaunchKernel
 
 #define CUBIN ((void *)0x7f00c0b1)
-#define GET(name, type, value, ...) CUresult cu##name(type *out, ##__VA_ARGS__) { *out = value; return 0; }
+#define GET(name, type, value, ...) CUresult cu##name(type *out __VA_OPT__(,) __VA_ARGS__) { *out = value; return 0; }
 #define IGNORE(name) CUresult cu##name() { return 0; }
 
 // The kernels that were launched since somebody last reset this count.
@@ -82,7 +82,7 @@ CUresult cuDeviceGetName(char *name, int size, CUdevice device) { snprintf(name,
 GET(DeviceTotalMem_v2, size_t, (size_t)first->mib << 20, CUdevice device)
 
 // Machine code runs on the cards of its major version that are at least as new.
-int stand_in_runs(unsigned built_for) { return built_for / 10 == first->capability / 10 && built_for <= first->capability; }
+bool stand_in_runs(unsigned built_for) { return built_for / 10 == first->capability / 10 && built_for <= first->capability; }
 
 CUresult cuModuleLoadData(CUmodule *module, const void *image) {
   const Elf64_Ehdr *elf = image;
@@ -91,7 +91,7 @@ CUresult cuModuleLoadData(CUmodule *module, const void *image) {
   return stand_in_runs(elf->e_flags >> (elf->e_ident[EI_ABIVERSION] < 8 ? 0 : 8) & 255) ? 0 : NO_BINARY_FOR_GPU;
 }
 CUresult cuModuleLoad(CUmodule *module, const char *path) {
-  char header[sizeof(Elf64_Ehdr) + 1] = {0};
+  char header[sizeof(Elf64_Ehdr) + 1] = {};
   FILE *file = fopen(path, "rb");
   if (!file) return INVALID_VALUE;
   fread(header, 1, sizeof header - 1, file);
@@ -107,7 +107,7 @@ CUresult cuModuleGetFunction(CUfunction *kernel, CUmodule module, const char *na
 CUresult cuLaunchKernelEx(const unsigned *shape, CUfunction kernel, void **arguments, void **extra) {
   unsigned threads = shape[3] * shape[4] * shape[5];
   stand_in_launches++;
-  int fits = shape[0] && shape[1] && shape[2] && threads && threads <= 1024 && shape[6] <= max_shared_bytes();
+  bool fits = shape[0] && shape[1] && shape[2] && threads && threads <= 1024 && shape[6] <= max_shared_bytes();
   return fits ? 0 : INVALID_VALUE;
 }
 CUresult cuLaunchKernel(CUfunction kernel, unsigned gx, unsigned gy, unsigned gz, unsigned bx, unsigned by, unsigned bz,

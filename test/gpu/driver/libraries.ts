@@ -26,6 +26,7 @@ export async function buildLibraries(
   const compile = (library: string, ...sources: string[]): Promise<string> =>
     runCommand("gcc", [
       ...[
+        "-std=gnu23",
         "-shared",
         "-fPIC",
         "-I",
@@ -52,6 +53,6 @@ function machineHeader(cards: readonly StandInCard[], cuda: string): string {
 function stubsOf(header: string): string {
   const names = new Set(readFileSync(header, "utf8").match(/\bnvml[A-Z]\w+(?= *\()/g));
   return [...names]
-    .map((name) => `__attribute__((weak)) int ${name}(void) { return ${NVML_ERROR_NOT_SUPPORTED}; }\n`)
+    .map((name) => `[[gnu::weak]] int ${name}() { return ${NVML_ERROR_NOT_SUPPORTED}; }\n`)
     .join("");
 }

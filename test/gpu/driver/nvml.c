@@ -48,7 +48,7 @@ GET(IsMigDeviceHandle, unsigned, 0)
 GET(GetMaxMigDeviceCount, unsigned, 0)
 GET(GetBrand, nvmlBrandType_t, NVML_BRAND_GEFORCE)
 GET(GetArchitecture, unsigned, NVML_DEVICE_ARCH_ADA)
-GET(GetUtilizationRates, nvmlUtilization_t, (nvmlUtilization_t){0})
+GET(GetUtilizationRates, nvmlUtilization_t, (nvmlUtilization_t){})
 GET(GetSupportedEventTypes, unsigned long long, nvmlEventTypeXidCriticalError)
 API nvmlDeviceGetTopologyCommonAncestor(nvmlDevice_t d, nvmlDevice_t other, nvmlGpuTopologyLevel_t *out) { *out = NVML_TOPOLOGY_NODE; return 0; }
 API nvmlDeviceGetCudaComputeCapability(nvmlDevice_t d, int *major, int *minor) { *major = CARD->capability / 10; *minor = CARD->capability % 10; return 0; }

@@ -27,7 +27,7 @@ export async function addRuntime(project: string, card: StandInCard): Promise<vo
   // The structures differ between versions of CUDA. Only Triton's copy of the headers has those of the compiler.
   await runCommand("gcc", [
     ...globSync(join(wheels, "nvidia/{cu13,cuda_runtime}/include")).flatMap((path) => ["-I", path]),
-    ...["-idirafter", join(wheels, "triton/backends/nvidia/include"), "-shared", "-fPIC"],
+    ...["-idirafter", join(wheels, "triton/backends/nvidia/include"), "-std=gnu23", "-shared", "-fPIC"],
     ...["-o", join(folder, "runtime.so"), ...globSync(join(import.meta.dirname, "*.c")), "-l:libcuda.so.1"],
   ]);
 }

@@ -30,13 +30,13 @@ int cublasLtMatmulAlgoGetHeuristic(void *handle, void *problem, void *a, void *b
 }
 
 CREATE(cudnnCreate) IGNORE(cudnnSetStream) LAUNCH(cudnnBackendExecute) LAUNCH(cudnnBatchNormalizationForwardInference)
-int cudnnGetStream(void *handle, void **stream) { *stream = NULL; return 0; }
+int cudnnGetStream(void *handle, void **stream) { *stream = nullptr; return 0; }
 int cudnnBackendCreateDescriptor(int kind, void **out) { *out = HANDLE; return 0; }
 IGNORE(cudnnBackendDestroyDescriptor) IGNORE(cudnnBackendSetAttribute) IGNORE(cudnnBackendFinalize)
 // Each problem has one engine, which has no notes or knobs, and needs no workspace or shared memory.
 int cudnnBackendGetAttribute(void *descriptor, int name, int type, int64_t wanted, int64_t *count, void *values) {
   enum { INT64 = 3, BACKEND_DESCRIPTOR = 15, INT32 = 23, ENGINECFG_KNOB_CHOICES = 302, ENGINE_KNOB_INFO = 1302 };
-  int is_knob = name == ENGINECFG_KNOB_CHOICES || name == ENGINE_KNOB_INFO;
+  bool is_knob = name == ENGINECFG_KNOB_CHOICES || name == ENGINE_KNOB_INFO;
   if (count) *count = type == INT64 || (type == BACKEND_DESCRIPTOR && !is_knob);
   if (type == INT64 && values) *(int64_t *)values = 0;
   if (type == INT32 && values) *(int32_t *)values = 0;
@@ -49,7 +49,7 @@ static int copy(const void *from, void *to, size_t count, int type) {
   memmove(to, from, count * sizes[type]);
   return 0;
 }
-#define COPY(name) int name(const void *, void *, size_t, int) __attribute__((alias("copy")));
+#define COPY(name) [[gnu::alias("copy")]] int name(const void *, void *, size_t, int);
 COPY(ncclAllGather) COPY(ncclAllReduce) COPY(ncclBroadcast) IGNORE(ncclBcast)
 int ncclCommInitRankConfig(void **group, int processes) { *group = HANDLE; return processes != 1; }
 IGNORE(ncclGetUniqueId) IGNORE(ncclGroupStart) IGNORE(ncclGroupEnd) GET_SECOND(ncclCommGetAsyncError)

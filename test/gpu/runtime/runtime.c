@@ -10,13 +10,13 @@
 #include <string.h>
 
 extern unsigned stand_in_launches;
-int stand_in_runs(unsigned built_for);
+bool stand_in_runs(unsigned built_for);
 
 #define API cudaError_t
 #define HANDLE ((void *)0x5ca1ab1e)
 
-static __thread API last_error;
-static __thread int current_device;
+static thread_local API last_error;
+static thread_local int current_device;
 
 static API noted(int code) { return code ? last_error = code : 0; }
 API cudaPeekAtLastError(void) { return last_error; }
@@ -119,7 +119,7 @@ static unsigned code_for(const void *function) {
   const char *at = (const char *)binary + binary->header_size, *end = at + binary->size;
   for (const Code *code; at < end; at += code->header_size + code->size) {
     code = (const Code *)at;
-    int runs = code->kind == PTX ? code->built_for <= capability : stand_in_runs(code->built_for);
+    bool runs = code->kind == PTX ? code->built_for <= capability : stand_in_runs(code->built_for);
     if (runs && code->built_for > newest) newest = code->built_for;
   }
   return newest;
@@ -127,15 +127,15 @@ static unsigned code_for(const void *function) {
 
 API cudaLaunchKernel(const void *function, dim3 grid, dim3 block, void **arguments, size_t shared, cudaStream_t stream) {
   CUlaunchConfig shape = {grid.x, grid.y, grid.z, block.x, block.y, block.z, shared};
-  return noted(code_for(function) ? cuLaunchKernelEx(&shape, NULL, NULL, NULL) : cudaErrorNoKernelImageForDevice);
+  return noted(code_for(function) ? cuLaunchKernelEx(&shape, nullptr, nullptr, nullptr) : cudaErrorNoKernelImageForDevice);
 }
 API cudaLaunchKernelExC(const cudaLaunchConfig_t *shape, const void *function, void **arguments) {
   return cudaLaunchKernel(function, shape->gridDim, shape->blockDim, arguments, shape->dynamicSmemBytes, shape->stream);
 }
-API __cudaLaunchKernel(cudaKernel_t, dim3, dim3, void **, size_t, cudaStream_t) __attribute__((alias("cudaLaunchKernel")));
+[[gnu::alias("cudaLaunchKernel")]] API __cudaLaunchKernel(cudaKernel_t, dim3, dim3, void **, size_t, cudaStream_t);
 API __cudaGetKernel(const void **kernel, const void *function) { *kernel = function; return 0; }
 
-static __thread cudaLaunchConfig_t pushed;
+static thread_local cudaLaunchConfig_t pushed;
 unsigned __cudaPushCallConfiguration(dim3 grid, dim3 block, size_t shared, cudaStream_t stream) {
   pushed = (cudaLaunchConfig_t){grid, block, shared, stream};
   return 0;
