@@ -1,16 +1,16 @@
 module dekuper.io/agent
 
-go 1.26.0
+go 1.27.0
 
 ignore node_modules
 
 require (
-	github.com/creack/pty v1.1.24
+	github.com/creack/pty v1.1.25
 	github.com/gliderlabs/ssh v0.3.8
-	github.com/pkg/sftp v1.13.9
-	golang.org/x/crypto v0.43.0
-	golang.org/x/sys v0.37.0
-	mvdan.cc/sh/v3 v3.12.0
+	github.com/pkg/sftp v1.13.13
+	golang.org/x/crypto v0.62.0
+	golang.org/x/sys v0.51.0
+	mvdan.cc/sh/v3 v3.15.0
 )
 
 require (

@@ -1,6 +1,6 @@
 /** Installs real packages into an empty cache, on a PATH without Go or a conda client. */
 import assert from "node:assert/strict";
-import { symlinkSync } from "node:fs";
+import { statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { findExecutable, runCommand } from "../../packages/kubernetes/src/machine/command.ts";
@@ -17,7 +17,8 @@ const options = { cacheDir: scratchFolder(), env: { ...process.env, PATH, HOME: 
 
 it("installs the pinned Go on a machine that has neither Go nor conda", async () => {
   const env = await goEnvironment(options);
-  assert.match(await runCommand("go", ["version"], { env }), /^go version go1\.26\.3 /);
+  assert.match(await runCommand("go", ["version"], { env }), /^go version go1\.27\.5 /);
+  assert.ok(statSync(join(env.GOROOT ?? "", "src")).mode & 0o200, "in a cache that `rm -rf` can clear");
   assert.deepEqual(await goEnvironment({ ...options, env }), {}, "and then uses the one on the PATH");
 });
 

@@ -1,6 +1,6 @@
 module dekuper/geth
 
-go 1.26
+go 1.27.0
 
 tool github.com/ethereum/go-ethereum/cmd/geth
 

@@ -1,6 +1,6 @@
 module dekuper/nvidia-device-plugin
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/NVIDIA/k8s-device-plugin/cmd/nvidia-device-plugin
 

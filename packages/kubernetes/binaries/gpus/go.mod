@@ -1,6 +1,6 @@
 module dekuper/kubernetes/gpus
 
-go 1.26
+go 1.27.0
 
 require (
 	github.com/opencontainers/runtime-spec v1.3.0

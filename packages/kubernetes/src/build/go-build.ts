@@ -18,7 +18,7 @@ export interface GoOptions {
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** The compiler's version and target, such as `go1.26.1 amd64`. */
+/** The compiler's version and target, such as `go1.27.5 amd64`. */
 export async function readGoVersion(env: NodeJS.ProcessEnv): Promise<string> {
   return (await runCommand("go", ["env", "GOVERSION", "GOARCH"], { env })).trim().replace("\n", " ");
 }

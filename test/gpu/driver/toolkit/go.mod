@@ -1,6 +1,6 @@
 module dekuper/nvidia-toolkit
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/NVIDIA/nvidia-container-toolkit/cmd/nvidia-cdi-hook
