@@ -72,7 +72,7 @@ module.exports = {
       "oracle/src/storage",
       "journal sales logs chunks disk volumes downloads state-folder older-formats".split(" "),
     ),
-    ...layers("oracle/src/leases", "result plan progress waste bucket".split(" ")),
+    ...layers("oracle/src/leases", "result plan progress waste hang bucket".split(" ")),
     ...layers("oracle/src/monitoring", ["doctor", "console"]),
     ...layers(
       "frontend/features",

@@ -82,7 +82,7 @@ async function atRealPace(folder: string): Promise<{ dailyMb: number; startSecon
   await using chain = await cleanedUp(() => Sequencer.start(folder));
   const startSeconds = rounded((performance.now() - began) / 1_000, 1);
   const writtenAfter = async (blocks: number): Promise<number> => {
-    for (const last = chain.blockNumber + blocks; chain.blockNumber < last; ) await sleep(200);
+    for (const last = chain.blockNumber + blocks; chain.blockNumber < last;) await sleep(200);
     await sleep((IDLE_BLOCK_SECONDS * 1_000) / 2);
     return Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${gethProcess(folder).pid}/io`, "utf8"))?.[1]);
   };

@@ -46,7 +46,7 @@ export async function measureStart(): Promise<Report> {
     ["`npm start`", "measured"],
     Object.entries(ROWS).map(([key, title]) => [title, figures[key as keyof FirstStart]]),
   );
-  const method = `One start, in a fresh clone with an empty home folder and empty caches, so npm packages, tools, images and builds all count. So do Node 24 and Go, unless the machine has its own; this one has ${ownTools()}. It cannot count [the Debian packages of the embedded Kubernetes](../../packages/kubernetes/debian-packages.txt), which this machine already has and a first start installs with apt. Downloads take the time of this machine's network. Disk is that folder once the app is built, with the clone, all caches and the running market.`;
+  const method = `One start, in a fresh clone with an empty home folder and empty caches, so npm packages, tools, images and builds all count. So do Node 26 and Go, unless the machine has its own; this one has ${ownTools()}. It cannot count [the Debian packages of the embedded Kubernetes](../../packages/kubernetes/debian-packages.txt), which this machine already has and a first start installs with apt. Downloads take the time of this machine's network. Disk is that folder once the app is built, with the clone, all caches and the running market.`;
   return { figures, section: { title: "The first start", table, method } };
 }
 

@@ -26,7 +26,7 @@ const OPTIONS = {
   splitting: true,
   format: "esm",
   platform: "node",
-  target: "node22.13",
+  target: "node26",
   // Errors are told apart by the names of their classes.
   keepNames: true,
   external: ["node-datachannel"],

@@ -5,7 +5,7 @@ import { runCommand } from "../packages/kubernetes/src/machine/command.ts";
 import { ensureMicromamba } from "../packages/kubernetes/src/tools/micromamba.ts";
 import { CHANNEL, type CondaPins, PLATFORMS } from "../packages/kubernetes/src/tools/pins.ts";
 
-/** The oldest that Node 24 runs on. */
+/** The oldest that Node 26 runs on. */
 const GLIBC = "2.28";
 
 const micromamba = await ensureMicromamba({ cacheDir: defaultCacheDir() });

@@ -28,7 +28,7 @@ const packages = {
   cli: [],
 } as const;
 /** Oldest Node that the packages run on. */
-const NODE = ">=22.13";
+const NODE = ">=26";
 const ARCHITECTURES = ["amd64", "arm64"];
 
 /** Compiles the packages into `stage`, each into the folder that it has here. The command has no API, and so no declarations. */

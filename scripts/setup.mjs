@@ -4,10 +4,10 @@
  *
  *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [--with-go] [--market-only] [-- FILE ARGS...]
  *
- * Installs Node 24, npm 10 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
+ * Installs Node 26, npm 10 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
  * and installs the Debian packages of the embedded Kubernetes if that is the one. `--with-tests` and `--with-bench` add their Debian
  * packages and Go, and `--with-go` only Go. `--market-only` leaves out the npm packages of the app and of the development tools.
- * Then runs FILE under Node 24 in this terminal.
+ * Then runs FILE under Node 26 in this terminal.
  *
  * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock, and its
  * result counts only when it is complete. Progress goes to stderr; stdout belongs to the command.
@@ -18,7 +18,7 @@ import { fileURLToPath } from "node:url";
 import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
 import { installSystemPackages } from "../packages/machine/apt.mjs";
 import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../packages/machine/check.mjs";
-import { isNodeAtLeast } from "../packages/machine/machine.mjs";
+import { isNodeNewEnough } from "../packages/machine/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../packages/machine/messages.mjs";
 import { installNode } from "../packages/machine/newer-node.mjs";
 import { provideNpm } from "../packages/machine/newer-npm.mjs";
@@ -44,7 +44,7 @@ try {
     if (withTests) await installSystemPackages(join(root, "test/debian-packages.txt"));
     if (withBench) await installSystemPackages(join(root, "bench/debian-packages.txt"));
   }
-  const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
+  const node = isNodeNewEnough ? process.execPath : await installNode();
   const trainsSample = ["start", "demo"].includes(args[0]) && !["--sample", "--help", "-h"].some(hasFlag);
   if (withKubernetes && trainsSample) startTorchLayer(node);
   await provideNpm();
@@ -91,7 +91,7 @@ function provideGo(node) {
   const installer = join(root, "packages/kubernetes/src/tools/go.ts");
   const { status, stdout } = spawnSync(node, [installer], { stdio: ["ignore", "pipe", 2], encoding: "utf8" });
   if (status !== 0)
-    throw new SetupError("cannot install Go.", "Read the lines above, or install Go 1.26 or newer yourself.");
+    throw new SetupError("cannot install Go.", "Read the lines above, or install Go 1.27 or newer yourself.");
   Object.assign(process.env, JSON.parse(stdout));
 }
 

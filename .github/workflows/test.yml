@@ -26,7 +26,7 @@ jobs:
         # Some tests read earlier releases from the history.
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
-        with: {node-version: 24.21.0, cache: npm}
+        with: {node-version: 26.15.1, cache: npm}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with: {go-version-file: agent/go.mod, cache-dependency-path: agent/go.sum}
       - name: Allow the user namespaces that isolate light pods

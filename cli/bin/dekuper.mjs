@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import module from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { cacheDir, isNodeAtLeast } from "../../packages/machine/machine.mjs";
+import { cacheDir, isNodeNewEnough } from "../../packages/machine/machine.mjs";
 import { isBundleFresh } from "./launcher/bundle-stamp.mjs";
 import { runInStandby, standbyPlace } from "./launcher/standby.mjs";
 
@@ -17,10 +17,6 @@ const sources = inClone ?? find("../src/main.js");
 const bundle = find("../dist/bundle/main.js");
 const wantsSources = process.env.DEKUPER_DEBUG === "1" || (inClone !== undefined && !isBundleFresh());
 const entry = wantsSources ? (sources ?? bundle) : (bundle ?? sources);
-
-const isNodeNewEnough =
-  isNodeAtLeast(24, 0) ||
-  (entry?.pathname.endsWith(".ts") ? process.features.typescript : isNodeAtLeast(22, 13));
 
 /** @type {(standby: import("./launcher/standby.mjs").Place | undefined) => Promise<number>} */
 async function runHere(standby) {

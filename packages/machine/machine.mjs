@@ -5,11 +5,7 @@ import { delimiter, join } from "node:path";
 
 export const cacheDir = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper");
 
-/** @type {(major: number, minor: number) => boolean} */
-export function isNodeAtLeast(major, minor) {
-  const [ownMajor, ownMinor] = process.versions.node.split(".").map(Number);
-  return ownMajor > major || (ownMajor === major && ownMinor >= minor);
-}
+export const isNodeNewEnough = Number.parseInt(process.versions.node, 10) >= 26;
 
 /** @type {(program: string) => boolean} */
 export function isOnPath(program) {

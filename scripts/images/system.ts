@@ -16,7 +16,9 @@ const SOURCES = [
   { label: "Debian-Security", suite: "trixie-security", usual: "http://security.debian.org/debian-security" },
 ];
 /** Node's libraries, and what a task's script and `kubectl exec` expect. apt adds their dependencies. */
-const PACKAGES = "base-files libstdc++6 ca-certificates dash coreutils grep sed tar gzip".split(" ");
+const PACKAGES = "base-files libatomic1 libstdc++6 ca-certificates dash coreutils grep sed tar gzip".split(
+  " ",
+);
 const UNREAD = ["usr/share/{man,info,locale,lintian}", "usr/share/doc/*/!(copyright)", "usr/lib/*/gconv"];
 
 const FILES = {

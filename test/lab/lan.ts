@@ -135,7 +135,7 @@ export class Machine {
     ip(`link delete ${this.name}`);
     // Freeze all of them first, so that none reacts to another's end, and no orphan escapes.
     const frozen = new Set<number>();
-    for (let known = -1; known < frozen.size; ) {
+    for (let known = -1; known < frozen.size;) {
       known = frozen.size;
       for (const { pid, parent, uts } of processes())
         if (uts === namespace || frozen.has(parent)) {

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
 import { BareUser } from "./user.ts";
 
-/** Makes Node 24 pass for a Mac's. The Node that launches it stays what it is, and so installs a binary that runs here. */
+/** Makes Node 26 pass for a Mac's. The Node that launches it stays what it is, and so installs a binary that runs here. */
 const AS_ON_A_MAC = `if(parseInt(process.versions.node)>20)Object.defineProperty(process,'platform',{value:'darwin'})`;
 
 describe("the command, installed from the git URL into a project", () => {
@@ -36,10 +36,10 @@ describe("the command, installed from the git URL into a project", () => {
     assert.deepEqual(names(".bin"), ["dekuper"]);
   });
 
-  it("starts with npx, and installs Node 24 on its first start", async () => {
+  it("starts with npx, and installs Node 26 on its first start", async () => {
     const { stdout, stderr } = await user.run("npx", ["dekuper", "--help"], { cwd: app });
     assert.match(stdout, /^Usage: dekuper/);
-    assert.match(stderr, /^set-up: installing Node 24\.\d+\.\d+ \(this is 20\./m);
+    assert.match(stderr, /^set-up: installing Node 26\.\d+\.\d+ \(this is 20\./m);
   });
 
   it("plans, runs and fetches", () => planRunAndFetch(user, dekuper));

@@ -49,7 +49,7 @@ const STAND_INS = {
     '[ "$1" != install ] || for name; do case $name in -* | *=*) ;; *) touch "$PROJECT/installed/$name" ;; esac; done',
   npm: `case "$1" in
     ci) mkdir -p node_modules && cp package-lock.json node_modules/content ;;
-    install) mkdir -p "$3/node_modules/node/bin" && cp "$PROJECT/node-24" "$3/node_modules/node/bin/node" ;;
+    install) mkdir -p "$3/node_modules/node/bin" && cp "$PROJECT/node-26" "$3/node_modules/node/bin/node" ;;
   esac`,
 } as const;
 
@@ -99,7 +99,7 @@ export class Project {
       JSON.stringify({ name: "tiny", version: "1.0.0", private: true }),
     );
     this.writeLock("first");
-    this.#write("node-24", `[ "$1" = --version ] && echo v24.21.0 || exec "${process.execPath}" "$@"`);
+    this.#write("node-26", `[ "$1" = --version ] && echo v26.15.1 || exec "${process.execPath}" "$@"`);
     for (const name of options.standIns ?? ["npm", "dpkg", "dpkg-query", "apt-get", "unshare"])
       this.replace(name);
   }
@@ -286,7 +286,7 @@ export function oldNode(): { node?: string; preload?: string } {
     const node = join(folder, "node");
     if (!existsSync(node)) continue;
     const [major] = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" }).split(".");
-    if (Number(major) >= 18 && Number(major) < 24) return { node };
+    if (Number(major) >= 18 && Number(major) < 26) return { node };
   }
   return {
     preload: 'Object.defineProperty(process,"versions",{value:{...process.versions,node:"20.0.0"}})',

@@ -337,17 +337,17 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
   const old = oldNode();
   const command = "console.log(process.version, process.execPath, process.env.PATH)";
 
-  it("24 is installed by npm if the running one is older, and the command runs under it", async (t) => {
+  it("26 is installed by npm if the running one is older, and the command runs under it", async (t) => {
     const project = new Project(t);
     project.writeCommand("console.log(process.env.PATH)");
     const setUp = project.start(["--", "command.mjs"], old);
     await endsWith(setUp, done);
-    assert.match(setUp.stderr(), /^set-up: installing Node 24\.\d+\.\d+ \(this is \d+\.\d+\.\d+\)$/m);
+    assert.match(setUp.stderr(), /^set-up: installing Node 26\.\d+\.\d+ \(this is \d+\.\d+\.\d+\)$/m);
     const [node, packages] = project.asked("npm");
-    assert.match(node ?? "", /^install --prefix .+ --ignore-scripts node@npm:node-linux-\w+@24\.\d+\.\d+ /);
+    assert.match(node ?? "", /^install --prefix .+ --ignore-scripts node@npm:node-linux-\w+@26\.\d+\.\d+ /);
     assert.match(packages ?? "", /^ci /);
     const [first] = setUp.stdout().split(delimiter);
-    assert.equal(first, project.path("cache", "dekuper", "node-24.21.0", "bin"));
+    assert.equal(first, project.path("cache", "dekuper", "node-26.15.1", "bin"));
     const again = project.start([], old);
     await endsWith(again, done);
     assert.equal(again.stderr(), "");
@@ -365,7 +365,7 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
     await endsWith(project.start([], old), done);
     assert.deepEqual(readdirSync(project.path("cache", "dekuper")).sort(), [
       "locks",
-      "node-24.21.0",
+      "node-26.15.1",
       "npm.log",
     ]);
   });
@@ -375,8 +375,8 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
     project.replace("npm", "true");
     const setUp = project.start([], old);
     await endsWith(setUp, { code: 1, signal: null });
-    assert.match(setUp.stderr(), /holds no working binary\.\nhint: Install Node 24 yourself\./);
-    assert.ok(!existsSync(project.path("cache", "dekuper", "node-24.21.0")));
+    assert.match(setUp.stderr(), /holds no working binary\.\nhint: Install Node 26 yourself\./);
+    assert.ok(!existsSync(project.path("cache", "dekuper", "node-26.15.1")));
   });
 
   it("is used as it is if it is new enough", async (t) => {

@@ -36,7 +36,7 @@ export class Connection {
   /** Returns the next line, without its line ending. */
   async line(): Promise<string> {
     const parts: Uint8Array[] = [];
-    for (let size = 0; size <= MAX_LINE_BYTES; ) {
+    for (let size = 0; size <= MAX_LINE_BYTES;) {
       await this.#need();
       const end = this.#unread.indexOf(NEWLINE);
       parts.push(this.#take(end < 0 ? this.#unread.length : end + 1));
@@ -50,7 +50,7 @@ export class Connection {
     if (!Number.isInteger(length) || length < 0 || length > MAX_MESSAGE_BYTES)
       throw malformedResponseError("too large a message");
     const whole = new Uint8Array(length);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       await this.#need();
       const part = this.#take(length - at);
       whole.set(part, at);

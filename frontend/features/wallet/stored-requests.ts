@@ -91,7 +91,7 @@ async function follow(
       answer = { error };
     },
   );
-  for (let request = unsent; ; ) {
+  for (let request = unsent; ;) {
     const interval = new Promise((resolve) => setTimeout(resolve, checkIntervalMsOf(access.network)));
     await (request.id === undefined ? Promise.race([answered, interval]) : interval);
     if (answer?.error !== undefined) {

@@ -262,9 +262,9 @@ describe("paying", () => {
     await add.click({ trial: true });
     // The amount follows the price of gas, so it is read at the click.
     const said = await add.evaluate((element: HTMLElement) => {
-      const { innerText } = element;
+      const { textContent } = element;
       element.click();
-      return innerText;
+      return textContent;
     });
     const [coin = ""] = /[\d.]+(?= CAM)/.exec(said) ?? [];
     await shownBalance(page, "20.00");

@@ -143,7 +143,7 @@ async function untilOffered(
 ): Promise<boolean> {
   if ((await node.status()) === undefined) return false;
   const market = await node.market();
-  for (const end = performance.now() + ANNOUNCE_TIMEOUT_MS; performance.now() < end; ) {
+  for (const end = performance.now() + ANNOUNCE_TIMEOUT_MS; performance.now() < end;) {
     const { sharedFolders = [] } = (await market.node(node.address)).offer ?? {};
     if (sharedFolders.join() === folders.map(({ path }) => path).join()) return true;
     await sleep(POLL_MS, undefined, { signal });

@@ -116,7 +116,7 @@ async function repeat(
   onError: (error: Error) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let reported = ""; !signal.aborted; ) {
+  for (let reported = ""; !signal.aborted;) {
     const { network } = workstation;
     const changed = new AbortController();
     const stop = onLabFile(network, () => changed.abort());

@@ -87,7 +87,7 @@ async function awaitHardware(
   onProgress: Progress,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const end = performance.now() + HARDWARE_MS; performance.now() < end; ) {
+  for (const end = performance.now() + HARDWARE_MS; performance.now() < end;) {
     const { gpus, internet } = await findHardware(process.env);
     const lacksGpus = expects.gpus && gpus === undefined;
     if (!lacksGpus && (internet || !expects.internet)) return;

@@ -232,8 +232,7 @@ export interface Snapshot {
 
 /** The target of a session with a worker: another command in its container, or a TCP port of the pod. */
 export type SessionTarget =
-  | Omit<RequestOf<"shell">, "taskId" | "index" | "rank">
-  | Pick<RequestOf<"dial">, "port">;
+  Omit<RequestOf<"shell">, "taskId" | "index" | "rank"> | Pick<RequestOf<"dial">, "port">;
 
 /** GPUs of one model on the machine with the hostname `host`. */
 export type UnallocatedGpus = Pick<ClusterMachine, "gpus" | "gpuModel"> & { readonly host: string };

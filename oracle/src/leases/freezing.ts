@@ -95,7 +95,7 @@ export class FileFreezer {
     const { clock } = this.deps;
     const { signal } = limit;
     const search = this.searchOf(lease);
-    for (let began = clock.now(), tries = 1; ; ) {
+    for (let began = clock.now(), tries = 1; ;) {
       const looks = await this.ask(lease, places, signal, { action: "look" });
       const isCommit = !haveEnded(looks) && looks.some((moment) => moment?.isCommitting);
       if (isOnlyForCommit && !isCommit) return undefined;

@@ -129,7 +129,7 @@ export class LogCapture {
     const { rank, podUid: pod } = worker;
     if (pod === undefined) return;
     const log = logIdOf(lease, worker);
-    for (let before = -1; ; ) {
+    for (let before = -1; ;) {
       const size = (await logs.size(log))?.bytes ?? 0;
       if (size === before) return;
       before = size;

@@ -29,7 +29,7 @@ export class CopySpeedWatch {
     { measure, isSelling, hasLeases, clock, log }: CopySpeedDeps,
     signal: AbortSignal,
   ): Promise<void> {
-    for (let dueAt = 0, retryMs = FIRST_RETRY_MS; ; ) {
+    for (let dueAt = 0, retryMs = FIRST_RETRY_MS; ;) {
       await clock.sleep(TICK_MS, signal);
       if (signal.aborted) return;
       // The test and paid runs would slow each other down, so only the first figure is worth that.

@@ -114,7 +114,7 @@ export class NodeAnnouncer {
 
   private async keepAnnounced(signal: AbortSignal): Promise<void> {
     const { clock, log, lookMs = RETRY_INTERVAL_MS } = this.deps;
-    for (let waitMs = lookMs; ; ) {
+    for (let waitMs = lookMs; ;) {
       await clock.sleep(waitMs, signal);
       if (signal.aborted) return;
       try {

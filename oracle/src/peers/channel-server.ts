@@ -176,7 +176,7 @@ async function closeGracefully(stream: FramedStream): Promise<void> {
   try {
     await stream.end();
     const signal = AbortSignal.timeout(STREAM_CLOSE_TIMEOUT_MS);
-    for (let bytes = 0; bytes < MAX_DRAINED_BYTES; ) {
+    for (let bytes = 0; bytes < MAX_DRAINED_BYTES;) {
       const part = await stream.read(64 * 1024, signal);
       if (part === undefined) break;
       bytes += part.length;

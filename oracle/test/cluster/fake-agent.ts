@@ -14,8 +14,7 @@ export interface SeenRequest {
 
 /** What the agent answers: a status with a body, or whatever the function does with the stream. */
 export type Answer =
-  | { readonly status?: number; readonly json?: unknown }
-  | ((stream: ServerHttp2Stream) => void);
+  { readonly status?: number; readonly json?: unknown } | ((stream: ServerHttp2Stream) => void);
 
 /** The daemon's side of the pod agent: HTTP/2 over any stream, without a pod. */
 export class FakeAgent {
@@ -38,7 +37,7 @@ export class FakeAgent {
       this.sessions.add(session);
       session.on("error", () => undefined).once("close", () => this.sessions.delete(session));
     });
-    this.server.on("stream", (stream, headers) => void this.serve(stream, headers));
+    this.server.on("stream", (stream, headers) => void this.serve(stream as ServerHttp2Stream, headers));
   }
 
   readonly open = async (): Promise<Duplex> => {

@@ -34,7 +34,7 @@ class Pod implements Pick<ClusterDriver, "readLog"> {
   }
 
   private async *bytes(start: number, follow: boolean, until: AbortSignal): AsyncGenerator<Uint8Array> {
-    for (let at = start; ; ) {
+    for (let at = start; ;) {
       until.throwIfAborted();
       const end = start < this.gap[0] ? this.gap[0] : this.printed.length;
       if (this.isSilent) await sleep(5);

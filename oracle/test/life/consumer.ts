@@ -29,7 +29,7 @@ const PATIENCE_MS = 400_000;
 
 /** Tries again until the node answers: it may be down. */
 async function again<T>(node: Address, work: () => Promise<T>): Promise<T> {
-  for (const end = Date.now() + PATIENCE_MS; ; ) {
+  for (const end = Date.now() + PATIENCE_MS; ;) {
     try {
       return await unlessKilled(node, work);
     } catch (error) {
@@ -108,7 +108,7 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
   /** Prepares, asks for a quote, and orders. Begins again if the node has forgotten the order, or its quote has expired. */
   const hire = async (node: Address, prepared: PreparedTask): Promise<Hex> => {
     const taskId = taskIdOf(network.deployment, address, prepared.order);
-    for (const end = Date.now() + PATIENCE_MS; ; ) {
+    for (const end = Date.now() + PATIENCE_MS; ;) {
       await prepare(node, prepared);
       const answer = await again(node, () => links.ask(node, "quote", { taskId, index: 0 }));
       if (isPassing(answer) && Date.now() < end) continue;

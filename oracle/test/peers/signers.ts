@@ -76,7 +76,7 @@ export class Signers implements AsyncDisposable {
   async #run(): Promise<void> {
     const { length } = this.#signers;
     const began = performance.now();
-    for (let at = 0; !this.#isStopped; )
+    for (let at = 0; !this.#isStopped;)
       for (const signer of this.#signers) {
         at += HEARTBEAT_INTERVAL_MS / length;
         const aheadMs = began + at - performance.now();

@@ -22,7 +22,7 @@ async function aSlowLine(t: TestContext, target: number) {
     line.nodes.push(far.on("error", () => undefined));
     let queue = Buffer.alloc(0);
     near.on("data", (bytes) => line.isCut || far.write(bytes));
-    far.on("data", (bytes) => {
+    far.on("data", (bytes: Buffer) => {
       queue = Buffer.concat([queue, bytes]);
     });
     const timer = setInterval(() => {

@@ -99,7 +99,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
       const end = begin < gap ? gap : Number.POSITIVE_INFINITY;
       await stream.writeFrame(encodeAnswer("logs", { offset: begin }));
       const cut = node.cuts.shift();
-      for (let at = begin; ; ) {
+      for (let at = begin; ;) {
         const bytes = log.bytes.subarray(at, cut === undefined ? end : begin + cut);
         if (bytes.length > 0) await stream.writeFrame(bytes);
         at += bytes.length;

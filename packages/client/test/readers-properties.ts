@@ -1,7 +1,7 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isDekuperError } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { prepared, withEnvFile } from "./prepared.ts";
 
 const seed = 22;

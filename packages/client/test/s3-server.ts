@@ -28,7 +28,7 @@ export async function startS3(host = "127.0.0.1"): Promise<S3Server> {
   const server = spawn(program, ["--host", host, "--port", `${port}`], { stdio: "ignore" });
   const ended = once(server, "exit");
   const request = (path: string, init?: RequestInit) => fetch(`${endpoint}${path}`, { ...init, headers });
-  for (const until = Date.now() + START_MS; ; ) {
+  for (const until = Date.now() + START_MS; ;) {
     const answer: unknown = await request("/").catch((error) => error);
     if (!(answer instanceof Error)) break;
     if (server.exitCode !== null || Date.now() > until)

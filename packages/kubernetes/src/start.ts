@@ -204,7 +204,7 @@ async function waitForReady(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   // The supervisor gives up by itself if a step takes too long.
-  for (const since = performance.now(); ; ) {
+  for (const since = performance.now(); ;) {
     signal?.throwIfAborted();
     const status = readJson<SupervisorStatus>(layout.statusFile);
     if (status?.phase === "ready") return;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ErrorCode } from "../src/base/error-catalogue.ts";
 import { isDekuperError } from "../src/base/errors.ts";
 
@@ -38,7 +38,7 @@ export function fuzz(subject: string, properties: Readonly<Record<string, Proper
         let seed = Number(process.env.FUZZ_SEED ?? 1);
         for (const example of examples) await check(example);
         // Each batch has its own seed, so a quick run with that seed repeats a failure.
-        do await fc.assert(counted, { seed: seed++, numRuns: runs, includeErrorInReport: true });
+        do await fc.assert(counted, { seed: seed++, numRuns: runs });
         while (performance.now() < deadline);
         t.diagnostic(`execs: ${executions} ${JSON.stringify(outcomes)}`);
         for (const outcome of reaches) assert.ok(outcome in outcomes, `No input led to "${outcome}".`);

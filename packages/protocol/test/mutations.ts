@@ -1,5 +1,5 @@
 /** Inputs for fuzz tests: valid JSON for a schema, and small edits of JSON and of bytes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { z } from "zod";
 
 const hex = (bytes: number): string => "ab".repeat(bytes);

@@ -78,7 +78,9 @@ for (const release of releases)
     async function open(folder: string): Promise<DaemonState> {
       const links = { ...config.links, program: await storeProgram() };
       const { deployment } = networkOf(config);
-      return openState({ ...config, ...filesIn(folder), links }, deployment, life, { warn: assert.fail });
+      return openState({ ...config, ...filesIn(folder), links }, deployment, life, {
+        warn: (_, event) => assert.fail(event),
+      });
     }
     const filesIn = (folder: string) => ({
       stateDir: join(folder, "state"),

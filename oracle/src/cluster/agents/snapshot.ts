@@ -57,7 +57,7 @@ export async function receiveSnapshot(
   const names: Digest[] = [];
   const storing: Promise<void>[] = [];
   try {
-    for (let size = 0; ; ) {
+    for (let size = 0; ;) {
       const head = await bytes.take(FRAME_HEADER_BYTES);
       const name = bytesToHex(head.subarray(0, DIGEST_BYTES));
       const length = head.readUInt32BE(DIGEST_BYTES);
@@ -95,7 +95,7 @@ class ByteQueue {
 
   async take(length: number): Promise<Buffer> {
     const whole = Buffer.allocUnsafe(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       if (this.rest.length === 0) {
         const { value, done } = await this.stream.next();
         if (done) throw unreadableFolderError("the answer broke off");

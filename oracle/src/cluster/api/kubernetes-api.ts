@@ -96,7 +96,7 @@ export class KubernetesApi {
   /** Like `list`, but also returns the list's `resourceVersion`. */
   async listing<T>(path: string, query: Query, signal: AbortSignal): Promise<VersionedList<T>> {
     const items: T[] = [];
-    for (let next: string | undefined; ; ) {
+    for (let next: string | undefined; ;) {
       const page = await this.call<{ items: T[]; metadata?: ListMeta }>("GET", path, {
         query: { ...query, limit: LIST_PAGE_SIZE, continue: next },
         signal,

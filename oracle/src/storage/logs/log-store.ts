@@ -181,7 +181,7 @@ export class LogStore {
    * yields nothing.
    */
   async *whole(log: LogId): AsyncGenerator<Uint8Array, void, undefined> {
-    for (let next = 0; ; ) {
+    for (let next = 0; ;) {
       const pieces = this.piecesFrom(logKeyOf(log), next);
       if (pieces.length === 0) return;
       for (const { at, bytes } of pieces) {
@@ -214,7 +214,7 @@ export class LogStore {
     name: string,
     { offset, follow, signal }: { offset: number; follow: boolean; signal: AbortSignal },
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    for (let next = offset; ; ) {
+    for (let next = offset; ;) {
       signal.throwIfAborted();
       const pieces = this.piecesFrom(name, next);
       for (const { at, bytes } of pieces) {

@@ -32,7 +32,7 @@ export function readEarnings(stateDir: string, period: Period): Earning[] {
   for (const row of querySalesRows(stateDir, sql, period)) {
     const [since, until] = [Number(row.since), Number(row.until)];
     const last = Math.min(until, period.until);
-    for (let from = Math.max(since, period.from); from < last; ) {
+    for (let from = Math.max(since, period.from); from < last;) {
       const to = Math.min(last, (Math.floor(from / SECONDS_PER_DAY) + 1) * SECONDS_PER_DAY);
       const upTo = (amount: unknown, time: number) =>
         (BigInt(String(amount)) * BigInt(time - since)) / BigInt(until - since);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ActiveLease, ChainLease } from "../../../src/chain/leases.ts";
 import type { ClusterFacts, JournalFacts, LeaseFacts, NodeFacts } from "../../../src/leases/plan/facts.ts";
 import type { LeaseMilestone, SignedResult } from "../../../src/storage/journal/leases.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { LeaseFacts } from "../../../src/leases/plan/facts.ts";
 import { planLease } from "../../../src/leases/plan/lease.ts";
 import { isClaimDue } from "../../../src/leases/plan/money.ts";

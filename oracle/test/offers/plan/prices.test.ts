@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, lowestRateOf, type Resources } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ClusterMachine, machinePoolOf } from "../../../src/cluster/pools.ts";
 import { getsControllerSlot } from "../../../src/offers/plan/controller-slots.ts";
 import { gpuHourlyPrice, withGpuPrices } from "../../../src/offers/plan/prices.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, isPassing } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasCapacityForAll, type ResourceDemand } from "../../../src/offers/plan/demand.ts";
 import { expectedCapacityAt } from "../../../src/offers/plan/expected-capacity.ts";
 import {
@@ -136,7 +136,7 @@ describe("the slot of a quote", () => {
   it("lets all hires fit, whichever quotes are used, unless a quote needs the room of two", () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 12 });
     fc.assert(
-      fc.property(sizes, fc.infiniteStream(fc.nat(11)), (asked, picks) => {
+      fc.property(sizes, fc.iterator(fc.nat(11), { minLength: Number.POSITIVE_INFINITY }), (asked, picks) => {
         const quotes: LiveQuote[] = [];
         for (const gpus of asked) {
           const slot = slotOf(gpus, ...quotes);

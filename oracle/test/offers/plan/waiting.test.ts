@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasCapacityForAll, type ResourceDemand } from "../../../src/offers/plan/demand.ts";
 import { planWaitingLeases, type WaitingLease } from "../../../src/offers/plan/waiting.ts";
 import { aMachine, tiny } from "../../task-spec.ts";

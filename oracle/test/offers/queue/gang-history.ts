@@ -69,7 +69,7 @@ export class GangLab {
   }
 
   async pass(seconds: number): Promise<void> {
-    for (const end = this.now + seconds; this.now < end; ) await this.tick();
+    for (const end = this.now + seconds; this.now < end;) await this.tick();
   }
 
   async tick(): Promise<void> {
@@ -81,7 +81,7 @@ export class GangLab {
       assert.ok(node.running.reduce((sum, { job }) => sum + job.gpus, 0) <= node.gpus, "GPUs are sold twice");
     }
     // Whoever asks first must not gain anything by it.
-    for (const due = [...this.waiting]; due.length > 0; )
+    for (const due = [...this.waiting]; due.length > 0;)
       await this.#act(due.splice(this.below(due.length), 1)[0] as Submission);
   }
 
@@ -179,7 +179,7 @@ const MAX_RUN_SECONDS = 1_800;
 function aFittingGroup(lab: GangLab): ReplicaWish[] {
   const free = lab.nodes.map(({ gpus }) => gpus);
   const wishes: ReplicaWish[] = [];
-  for (const size = 2 + lab.below(4); wishes.length < size && free.some(Boolean); ) {
+  for (const size = 2 + lab.below(4); wishes.length < size && free.some(Boolean);) {
     const home = lab.below(free.length);
     const gpus = Math.min(free[home] ?? 0, 1 + lab.below(8));
     if (gpus === 0) continue;

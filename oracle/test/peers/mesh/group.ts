@@ -162,7 +162,7 @@ export class Market {
   }
 
   async pass(seconds: number): Promise<void> {
-    for (const end = this.now + seconds; this.now < end; ) {
+    for (const end = this.now + seconds; this.now < end;) {
       this.now += ROUND_SECONDS;
       for (const { provider, record, name } of this.#replicas)
         if (provider.state === "up") provider.mesh.consider(record, seen, this.chain.get(name), signal);

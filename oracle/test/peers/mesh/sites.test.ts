@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasQuorum } from "../../../src/peers/mesh/sites.ts";
 
 it("exactly one half of a partition goes on if one provider is enough", () => {

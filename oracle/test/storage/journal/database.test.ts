@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Database, translateDiskFullError } from "../../../src/storage/journal/database.ts";
 import { fromJson, toJson } from "../../../src/storage/journal/json.ts";
 import { journal } from "../../../src/storage/journal/schema.ts";

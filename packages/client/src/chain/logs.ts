@@ -52,7 +52,7 @@ export async function* scanLogs(
 ): AsyncGenerator<{ readonly to: number; readonly logs: readonly RpcLog[] }, void, void> {
   const range = rangeLimits.get(access.client) ?? new LogRange();
   rangeLimits.set(access.client, range);
-  for (let from = first; from <= last; ) {
+  for (let from = first; from <= last;) {
     const blocks = Math.min(range.blocks, last - from + 1);
     const to = from + blocks - 1;
     const logs = await getLogs(access, filters, [from, to], contracts).catch((cause) => {

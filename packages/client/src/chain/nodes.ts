@@ -217,7 +217,7 @@ export class NodeReader implements NodeDirectory {
 
   private async rows(): Promise<NodeRow[]> {
     const rows: NodeRow[] = [];
-    for (let page = LIST_PAGE_SIZE; ; ) {
+    for (let page = LIST_PAGE_SIZE; ;) {
       try {
         const args = [BigInt(rows.length), BigInt(page)] as const;
         const call = encodeFunctionData({ ...this.registry, functionName: "list", args });

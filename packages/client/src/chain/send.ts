@@ -320,7 +320,7 @@ export async function confirmReceipt(
   }
   // The transaction has succeeded, so a failure of this read must not reach the caller.
   const head = () => client.getBlockNumber({ cacheTime: 0 }).catch(() => block);
-  for (const until = Date.now() + MAX_RPC_LAG_MS; (await head()) < block && Date.now() < until; )
+  for (const until = Date.now() + MAX_RPC_LAG_MS; (await head()) < block && Date.now() < until;)
     await pause(client.pollingInterval);
   return { hash, gasUsed, block };
 }

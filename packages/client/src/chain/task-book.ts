@@ -40,7 +40,7 @@ export async function readRunsOf(
     blockNumber,
   } as const;
   const runs: RunSummary[] = [];
-  for (let page = PAGE_SIZE; ; ) {
+  for (let page = PAGE_SIZE; ;) {
     try {
       const args = [consumer, BigInt(skipped + runs.length), BigInt(page)] as const;
       const [found, time] = await client.readContract({ ...book, args });

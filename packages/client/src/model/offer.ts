@@ -80,8 +80,7 @@ export type DeclineReason = Omit<DeclinedOffer, "node" | "provider">;
 
 /** How files are transferred to and from a node. `bytesLeft` is this consumer's remaining quota at the relay. */
 export type FileRoute =
-  | { readonly kind: "direct" | "webrtc" }
-  | { readonly kind: "relay"; readonly bytesLeft: number };
+  { readonly kind: "direct" | "webrtc" } | { readonly kind: "relay"; readonly bytesLeft: number };
 
 /** A consumer's own track record with a node. */
 export interface ProviderTrackRecord {

@@ -166,7 +166,7 @@ export class FolderSink implements ResultSink {
     return {
       write: async (bytes) => {
         await this.quota.take(bytes.length);
-        for (let at = 0; at < bytes.length; )
+        for (let at = 0; at < bytes.length;)
           at += (await handle.write(bytes, at, bytes.length - at, size + at).catch(this.failed)).bytesWritten;
         size += bytes.length;
       },

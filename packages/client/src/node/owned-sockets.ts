@@ -47,9 +47,9 @@ export function withSocketCleanup(factory: TransportFactory): TransportFactory {
 function ensureDialContext(): NonNullable<typeof dialContext> {
   if (dialContext === undefined) {
     dialContext = new AsyncLocalStorage();
-    // Node.js 22 publishes a TLS socket only on the second channel, after its handshake.
-    for (const channel of ["net.client.socket", "undici:client:connected"])
-      subscribe(channel, (message) => dialContext?.getStore()?.((message as { socket: Socket }).socket));
+    subscribe("net.client.socket", (message) =>
+      dialContext?.getStore()?.((message as { socket: Socket }).socket),
+    );
   }
   return dialContext;
 }

@@ -38,15 +38,7 @@ import type { TrialValues } from "../task/trials.ts";
  * if (phase === "waiting") console.log("All providers are busy.");
  */
 export type Phase =
-  | "waiting"
-  | "hiring"
-  | "running"
-  | "moving"
-  | "replacing"
-  | "stopping"
-  | "delivering"
-  | "warm"
-  | "ended";
+  "waiting" | "hiring" | "running" | "moving" | "replacing" | "stopping" | "delivering" | "warm" | "ended";
 
 /** Token base units, as decimal text. */
 export type Amount = string;

@@ -139,7 +139,7 @@ export class Supervisor {
       });
       signal.throwIfAborted();
       if (begun.kind === "failed") throw begun.error;
-      for (let wasControlled = false; this.#lock === undefined; ) {
+      for (let wasControlled = false; this.#lock === undefined;) {
         const record = await account.current(this.#id);
         if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
           emitMessage({ emit: (event) => this.#emit(event) }, describeTakeover(record), true);
@@ -249,7 +249,7 @@ export class Supervisor {
     isReached: (record: RunRecord, step: Step) => boolean,
     signal: AbortSignal,
   ): Promise<RunRecord> {
-    for (let isFull = false; ; ) {
+    for (let isFull = false; ;) {
       signal.throwIfAborted();
       const record = await this.#account.load(this.#id);
       await this.#observer.tellPhase(record);

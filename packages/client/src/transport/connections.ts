@@ -190,7 +190,7 @@ class ConnectionPool {
     signal?: AbortSignal,
   ): AsyncGenerator<LogPiece, void, undefined> {
     const retries = new RetryBudget();
-    for (let at = request.offset; ; ) {
+    for (let at = request.offset; ;) {
       let stream: FramedStream | undefined;
       const asked = at;
       try {

@@ -74,7 +74,7 @@ export class ResumableStream implements SessionStream {
   }
 
   async *bytes(count: number): AsyncGenerator<Uint8Array, void, undefined> {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const connection = await this.#connected();
       const part = await connection.read(left).catch(() => undefined);
       if (part === undefined) {
@@ -204,7 +204,7 @@ export class ResumableStream implements SessionStream {
 
 async function readExactly(connection: Connection, length: number): Promise<Uint8Array> {
   const whole = new Uint8Array(length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const part = await connection.read(length - at);
     if (part === undefined) throw new DekuperError("PEER_UNREACHABLE", "The session was cut off.");
     whole.set(part, at);

@@ -1,5 +1,5 @@
 import { MIN_SECONDS, worth } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Hex, zeroHash } from "viem";
 import type { MarketEvent } from "../../src/chain/events.ts";
 import { address } from "../builders.ts";

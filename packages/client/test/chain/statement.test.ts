@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { worth } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Hex, zeroHash } from "viem";
 import { describeStatementLine, statementCsv } from "../../src/account/statement-text.ts";
 import type { MarketEvent } from "../../src/chain/events.ts";

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, realpathSy
 import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import { parseLongJson } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { zeroHash } from "viem";
 import { fuzz, outcomeOf, property } from "../../../protocol/test/fuzz.ts";
 import {

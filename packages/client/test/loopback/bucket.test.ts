@@ -96,7 +96,7 @@ describe("inputs from a bucket", { skip }, () => {
     const found = await read("[s3://many]", s3.env);
     const from = found.remoteInputs[0]?.from ?? "";
     const paths: string[] = [];
-    for (let total = 1; paths.length < total; ) {
+    for (let total = 1; paths.length < total;) {
       const page = inputLinksSchema.parse(await found.signInputs?.({ from, first: paths.length }));
       assert.ok(JSON.stringify(page).length < MAX_LINK_BYTES);
       assert.equal(page.first, paths.length);

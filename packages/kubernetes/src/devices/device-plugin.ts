@@ -40,7 +40,9 @@ export class DevicePlugin {
     if (!existsSync(socket) || this.#server === undefined) {
       this.#server?.close();
       rmSync(socket, { force: true });
-      this.#server = createServer().on("stream", (stream, headers) => this.#serve(stream, headers[":path"]));
+      this.#server = createServer().on("stream", (stream, headers) =>
+        this.#serve(stream as ServerHttp2Stream, headers[":path"]),
+      );
       await once(this.#server.listen(socket), "listening");
     }
     const request = [field(1, "v1beta1"), field(2, name), field(3, this.devices.resource)];

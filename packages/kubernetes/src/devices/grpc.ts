@@ -18,7 +18,7 @@ export function field(number: number, ...parts: readonly (string | Buffer)[]): B
 /** Returns the values of a message's field. */
 export function valuesOf(message: Buffer, number: number): Buffer[] {
   const values: Buffer[] = [];
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const isWanted = message.readUint8(at++) >> 3 === number;
     let length = 0;
     for (let shift = 0, byte = 0x80; byte > 0x7f; shift += 7) {

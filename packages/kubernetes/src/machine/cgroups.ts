@@ -108,7 +108,7 @@ export function killCgroups(name: string): void {
 export async function removeCgroups(name: string, deadlineMs = 5_000): Promise<string[]> {
   // systemd removes an empty scope itself, and could miss the end of one that vanishes first.
   if (name.endsWith(".scope"))
-    for (const end = Date.now() + deadlineMs; foldersOf(name).length > 0 && Date.now() < end; )
+    for (const end = Date.now() + deadlineMs; foldersOf(name).length > 0 && Date.now() < end;)
       await delay(50);
   const end = Date.now() + deadlineMs;
   while (true) {

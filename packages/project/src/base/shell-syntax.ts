@@ -158,7 +158,7 @@ class Scanner {
   /** Reads up to the `))` of an arithmetic expression. */
   private arithmetic(): void {
     const start = this.at;
-    for (let open = 2; open > 0 && this.at < this.script.length; ) {
+    for (let open = 2; open > 0 && this.at < this.script.length;) {
       const character = this.next();
       open += character === "(" ? 1 : character === ")" ? -1 : 0;
     }

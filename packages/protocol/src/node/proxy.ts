@@ -15,20 +15,14 @@ export const proxyEnvOf = (env: Env = process.env): Record<string, string> | und
 let activeProxyEnv: Env | undefined;
 
 /**
- * Makes `fetch`, `labFetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. All but
- * `labFetch` need Node 24.14. Throws `CONFIG_INVALID` if a proxy URL is invalid.
+ * Makes `fetch`, `labFetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
+ * Throws `CONFIG_INVALID` if a proxy URL is invalid.
  */
 export function useProxy(env: Env = process.env): void {
   const proxyEnv = proxyEnvOf(env);
   setLabTunnel(tunnelTo);
-  const { setGlobalProxyFromEnv } = http as { setGlobalProxyFromEnv?(env: Env): unknown };
-  if (
-    proxyEnv === undefined ||
-    setGlobalProxyFromEnv === undefined ||
-    isDeepStrictEqual(proxyEnv, activeProxyEnv)
-  )
-    return;
-  setGlobalProxyFromEnv(proxyEnv);
+  if (proxyEnv === undefined || isDeepStrictEqual(proxyEnv, activeProxyEnv)) return;
+  http.setGlobalProxyFromEnv(proxyEnv as http.ProxyEnv);
   if (activeProxyEnv === undefined) {
     const { fetch } = globalThis;
     globalThis.fetch = (input, init) =>

@@ -62,7 +62,7 @@ function readFileRanges(pieces: EncryptRequest["pieces"]): Buffer | undefined {
   for (const { path, offset, length } of pieces) {
     const file = openSync(path, "r");
     try {
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const bytes = readSync(file, plaintextBuffer, filled, length - at, offset + at);
         if (bytes === 0) return undefined;
         at += bytes;

@@ -62,13 +62,13 @@ export function provenRoot(delivery: Digest, { midstate, offset, tail }: Deliver
 /** SHA-256 that can stop and resume between two blocks. */
 class ResumableSha256 extends _SHA256 {
   midstate(): Digest {
-    const words = this.get().map((word) => (word >>> 0).toString(16).padStart(8, "0"));
+    const words = Array.from(this.S, (word) => (word >>> 0).toString(16).padStart(8, "0"));
     return `0x${words.join("")}`;
   }
 
   resume(midstate: Digest, offset: number): this {
     const word = (at: number): number => Number.parseInt(midstate.slice(2 + 8 * at, 10 + 8 * at), 16);
-    this.set(word(0), word(1), word(2), word(3), word(4), word(5), word(6), word(7));
+    this.S.set(this.S.map((_, at) => word(at)));
     this.length = offset;
     return this;
   }

@@ -38,7 +38,7 @@ export function selectedPath(
 function matchesGlob(pattern: string, text: string): boolean {
   const plain = pattern.replaceAll("**/", "*");
   let [at, star, retry] = [0, -1, 0];
-  for (let read = 0; read < text.length; ) {
+  for (let read = 0; read < text.length;) {
     if (plain[at] === "*") [star, retry] = [at++, read];
     else if (plain[at] === "?" || plain[at] === text[read]) [at, read] = [at + 1, read + 1];
     else if (star < 0) return false;

@@ -39,6 +39,4 @@ export const hubLinksSchema = z.array(hubLinkSchema).max(MAX_HUB_LINKS);
 
 /** What a client can supply for one file. */
 export type HubFileAccess =
-  | { readonly url: string }
-  | { readonly content: Uint8Array }
-  | { readonly waitSeconds: number };
+  { readonly url: string } | { readonly content: Uint8Array } | { readonly waitSeconds: number };

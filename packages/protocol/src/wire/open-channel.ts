@@ -29,7 +29,7 @@ export async function openChannel<Peer, Stream>(
     return await newStream(name);
   } catch (error) {
     if ((error as Error).name !== "UnsupportedProtocolError") throw error;
-    for (const until = Date.now() + IDENTIFY_TIMEOUT_MS; Date.now() < until && !signal.aborted; ) {
+    for (const until = Date.now() + IDENTIFY_TIMEOUT_MS; Date.now() < until && !signal.aborted;) {
       const { protocols } = await peerStore.get(peer).catch(() => ({ protocols: [] as readonly string[] }));
       // A list with the refused name dates from before the node was upgraded.
       const protocol = protocols.includes(name) ? undefined : protocolOfNames(protocols, market);

@@ -50,8 +50,7 @@ export interface TerminalSize {
 
 /** One output event from a worker. Empty `bytes` signal the end of that stream, and `exitCode` is the last event. */
 export type SessionPiece =
-  | { readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array }
-  | { readonly exitCode: number };
+  { readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array } | { readonly exitCode: number };
 
 /**
  * An exec session in a worker, or a forwarded connection to one of its TCP ports, whose data is carried as `stdin` and

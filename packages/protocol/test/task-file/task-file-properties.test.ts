@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { environmentOf, isDekuperError, parseTaskFile } from "../../src/index.ts";
 
 /** A text on one line that does not begin as YAML's quotes, blocks and comments do. */

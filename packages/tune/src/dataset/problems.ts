@@ -18,14 +18,7 @@ export interface BadRow {
 }
 
 export type DataFault =
-  | "format"
-  | "encoding"
-  | "sheet"
-  | "columns"
-  | "labels"
-  | "bad-rows"
-  | "too-few-rows"
-  | "unsupported";
+  "format" | "encoding" | "sheet" | "columns" | "labels" | "bad-rows" | "too-few-rows" | "unsupported";
 
 export const dataError = (fault: DataFault, message: string, hint: Message): DekuperError =>
   new DekuperError("DATA_INVALID", message, { hint, details: { fault } });

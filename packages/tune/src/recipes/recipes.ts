@@ -6,13 +6,7 @@ import type { DataKind } from "../dataset/roles.ts";
 
 export type RecipeName = "chat" | "text-classifier" | "image-classifier";
 export type ParameterName =
-  | "epochs"
-  | "learningRate"
-  | "batchSize"
-  | "maxLength"
-  | "loraRank"
-  | "bits"
-  | "validationPercent";
+  "epochs" | "learningRate" | "batchSize" | "maxLength" | "loraRank" | "bits" | "validationPercent";
 export type ParameterValues = { readonly [Name in ParameterName]?: number };
 export type TypedParameters = { readonly [Name in ParameterName]?: string | number | undefined };
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { BlobReader, Uint8ArrayWriter, ZipWriter } from "@zip.js/zip.js/lib/zip-core-native.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import Papa from "papaparse";
 import type { DataFile } from "../../src/dataset/records.ts";
 import { file } from "./checked.ts";

@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DekuperError } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import Papa from "papaparse";
 import { choicesIn } from "../../src/dataset/candidates.ts";
 import type { SeekableFile } from "../../src/dataset/inputs.ts";

@@ -74,7 +74,7 @@ async function readDirectory(archive: LocalFile): Promise<{ start: number; liste
   const { start, length, count } = await locateDirectory(archive);
   const directory = await readView(archive, start, length);
   const listed: DirectoryEntry[] = [];
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     if (uint32(directory, at) !== CENTRAL_HEADER.signature)
       throw new MalformedZip("its list of files is damaged");
     const name = part(directory, at + CENTRAL_HEADER.length, uint16(directory, at + 28));
@@ -209,7 +209,7 @@ function inflatingReader(
   return async (offset, length) => {
     reader ??= streamOf(stored).pipeThrough<Uint8Array>(new DecompressionStream("deflate-raw")).getReader();
     const bytes = new Uint8Array(Math.min(length, size - offset));
-    for (let filled = 0; filled < bytes.length; ) {
+    for (let filled = 0; filled < bytes.length;) {
       const next = pending.length > 0 ? pending : (await reader.read()).value;
       if (next === undefined) throw new Error("The data is shorter than its header says.");
       const taken = next.subarray(0, bytes.length - filled);

@@ -20,7 +20,7 @@ export async function streamSnapshot(
 ): Promise<void> {
   const copy = new NodeToNodeCopier(links, destination.offer.node, destination.lease);
   try {
-    for (let offset = 0; !isSaved(); ) {
+    for (let offset = 0; !isSaved();) {
       const { parts } = await links.ask(lease.node, "saving", { ...jobRefOf(lease), offset }, signal);
       offset += parts.length;
       const far = parts.map(({ name, rank, tree }) => ({

@@ -24,7 +24,7 @@ interface PackedChunk {
 export async function pullFromBucket(parts: readonly TreePart[], options: PullOptions): Promise<void> {
   const singles: PackedChunk[] = [];
   await inParallel(await groupByPack(parts), PARALLEL_TRANSFERS, async (pack) => {
-    for (let left = pack; left.length > 0; ) {
+    for (let left = pack; left.length > 0;) {
       const missing = await requestChunks(left, options);
       const isStuck = missing.length === left.length;
       if (isStuck) singles.push(...missing);

@@ -147,7 +147,7 @@ export class LeaseWatch {
     this.#logs.end();
     const { status, statusAt, problem, isAway } = this.health;
     if (problem === undefined && !isAway) {
-      for (const until = clock.now() + LOG_DRAIN_TIMEOUT_MS; this.#logs.isOpen && clock.now() < until; )
+      for (const until = clock.now() + LOG_DRAIN_TIMEOUT_MS; this.#logs.isOpen && clock.now() < until;)
         await alarm.sleep(until - clock.now(), signal);
       if (!this.#mayMove) await copies.finish(this.#site, this.lease, status);
       const isWarm =

@@ -63,7 +63,7 @@ export class SiteLogFollower {
   private async read(rank: number, place: number): Promise<void> {
     const { links, lease, signal, onEvent } = this.options;
     const { node } = lease;
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const isLast = this.isOver;
       try {
         const request = { ...jobRefOf(lease), rank: place, offset: at, follow: true };

@@ -36,7 +36,7 @@ export async function listFiles(
   const files: BucketFile[] = [];
   const [keys, tokens] = [new Set<string>(), new Set<string>()];
   let token: string | undefined;
-  for (let emptyPages = 0; ; ) {
+  for (let emptyPages = 0; ;) {
     const { entries, next } = readPage(await ask(token));
     for (const entry of entries) {
       const shown = JSON.stringify(entry.key);

@@ -48,7 +48,7 @@ export class RecordWatch {
     const { store, clock } = this.#host;
     store.watch?.(this.report, signal);
     let round: Hex[] = [];
-    for (let pollAt = clock.now() + POLL_INTERVAL_MS; ; ) {
+    for (let pollAt = clock.now() + POLL_INTERVAL_MS; ;) {
       await this.#alarm.sleep(Math.min(POLL_INTERVAL_MS, Math.max(0, pollAt - clock.now())), signal);
       if (Math.abs(pollAt - POLL_INTERVAL_MS - clock.now()) >= POLL_INTERVAL_MS) {
         pollAt = clock.now() + POLL_INTERVAL_MS;

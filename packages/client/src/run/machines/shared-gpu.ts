@@ -36,7 +36,7 @@ async function awaitEnd(context: StepContext, lease: NodeLeaseRef): Promise<void
   const { account, access, record, signal } = context;
   const { clock } = account.host;
   let isTold = false;
-  for (let usedAt = clock.now(); !(await isBillingStopped(access.market, lease)); ) {
+  for (let usedAt = clock.now(); !(await isBillingStopped(access.market, lease));) {
     const request = stopRequestOf(await account.load(record.id));
     if (request !== undefined)
       return stopRun({ ...access, run: { leases: [lease] }, why: request.why, signal });

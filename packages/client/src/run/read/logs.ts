@@ -51,7 +51,7 @@ export async function readLogs(
     }
   };
   const readSite = async (first: NodeLeaseRef, site: number): Promise<void> => {
-    for (let [lease, ends] = [first, new Map<number, number>()]; ; ) {
+    for (let [lease, ends] = [first, new Map<number, number>()]; ;) {
       const failure = await readLease(lease, site, ends).then(
         () => undefined,
         (error: unknown) => ({ error }),

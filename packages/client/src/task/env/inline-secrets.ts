@@ -75,7 +75,7 @@ export function replaceValues(
     .sort((one, other) => other.length - one.length);
   if (present.length === 0) return text;
   let result = "";
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const value = present.find((one) => text.startsWith(one, at));
     result += value === undefined ? text[at] : replacement(value, at);
     at += value?.length ?? 1;

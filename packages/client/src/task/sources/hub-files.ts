@@ -193,7 +193,7 @@ export class HubReader {
   async #read({ body }: Response, onData?: () => void): Promise<Uint8Array> {
     const reader = body?.getReader();
     const pieces: Uint8Array[] = [];
-    for (let size = 0; size <= MAX_HUB_UPLOAD_BYTES; ) {
+    for (let size = 0; size <= MAX_HUB_UPLOAD_BYTES;) {
       const piece: Uint8Array | undefined = (await reader?.read())?.value;
       if (piece === undefined) return concatBytes(pieces);
       pieces.push(piece);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathProblem } from "@dekuper/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fuzz, outcomeOf, property } from "../../../../protocol/test/fuzz.ts";
 import { byteEdits, editBytes, editJson, jsonEdits } from "../../../../protocol/test/mutations.ts";
 import { decodeReceipt, encodeReceipt } from "../../../src/data/receipt/in-toto.ts";

@@ -65,7 +65,7 @@ export async function acquireLock(path: string, options: LockOptions = {}): Prom
     first()?.wake?.();
   };
   try {
-    for (let waits = 0; ; ) {
+    for (let waits = 0; ;) {
       signal?.throwIfAborted();
       const isNext = first() === turn;
       const holder = isNext ? lockHolder(path) : ownIdentity();

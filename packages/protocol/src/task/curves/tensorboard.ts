@@ -6,7 +6,7 @@ const [FLOAT, DOUBLE] = [1, 2];
 
 /** Reads the scalars from a TensorBoard event file. A truncated last record is ignored. */
 export function* parseTensorBoardMetrics(file: Uint8Array): Generator<MetricSample> {
-  for (let at = 0; at + HEAD_BYTES <= file.length; ) {
+  for (let at = 0; at + HEAD_BYTES <= file.length;) {
     const end = at + HEAD_BYTES + toDataView(file).getUint32(at, true);
     if (end > file.length) return;
     // Event { 2: step, 5: Summary { 1: Value { 1: tag, 2: simple_value, 8: tensor } } }

@@ -34,7 +34,7 @@ function recordSplitter(delimiter: Separator, width = 1): (text: string | undefi
   let at = 1;
   return (next) => {
     const records: (Cells | BadRow)[] = [];
-    for (const stack = [next]; stack.length > 0; ) {
+    for (const stack = [next]; stack.length > 0;) {
       const text = stack.pop();
       let doubt: string | undefined;
       if (text === undefined && open.length === 0) break;
