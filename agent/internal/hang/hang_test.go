@@ -117,8 +117,9 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 		"a short sleep":      {"time.sleep(200)", "unclear"},
 		"the task's polling": {"while not os.path.exists('done'): time.sleep(0.05)", "unclear"},
 		"another program":    {"import subprocess\nsubprocess.run(['sleep', '600'])", "opaque"},
+		// It starts no sleep, because each would read its libraries and its locale, at the rate of a fast download.
 		"a download by another program": {
-			"import subprocess\nsubprocess.run('while echo >>weights; do sleep 0.1; done', shell=True)", "unclear",
+			"import subprocess\nsubprocess.run(['bash', '-c', 'while echo >>weights; do read -t 0.1; done'])", "unclear",
 		},
 		"a hang below a shell that has worked before": {
 			"os.execlp('sh', 'sh', '-c', 'head -c 200M /dev/zero | sha1sum >/dev/null; $0 -c \"import time; time.sleep(3600)\"; :', sys.executable)",
