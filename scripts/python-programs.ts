@@ -2,11 +2,24 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
+
+/** Version managers such as pyenv choose `python3` by the working folder, so it is always started here. */
+const CHECKOUT = join(import.meta.dirname, "..");
+
+/** The Python of the development tools. Slither's dependency ckzg has no wheel for 3.15. */
+export const PYTHON_VERSION = readFileSync(join(CHECKOUT, ".python-version"), "utf8").trim();
+
+/** Tells whether the checkout's `python3` is recent enough for the pinned tools, and can make environments. */
+export function canInstallPythonPrograms(): boolean {
+  const oldest = PYTHON_VERSION.replace(".", ", ");
+  const code = `import ensurepip, sys, venv; sys.exit(sys.version_info < (${oldest}))`;
+  return spawnSync("python3", ["-c", code], { cwd: CHECKOUT }).status === 0;
+}
 
 /**
  * Installs the Python packages of a requirements file with hashes into the user's cache, unless they are there. Returns the folder of
- * their programs. Needs Python 3.10 or newer.
+ * their programs. Needs the Python of `.python-version`, or a newer one.
  */
 export function pythonPrograms(name: string, requirements: string): string {
   return join(
@@ -41,17 +54,20 @@ function install(
   more: (folder: string) => readonly string[],
   verb = "install",
 ): string {
-  const hash = createHash("sha256").update(readFileSync(requirements)).digest("hex").slice(0, 12);
+  const pins = `${PYTHON_VERSION}\n${readFileSync(requirements, "utf8")}`;
+  const hash = createHash("sha256").update(pins).digest("hex").slice(0, 12);
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", `${name}-${hash}`);
   const ready = join(folder, "ready");
   if (existsSync(ready)) return folder;
   mkdirSync(folder, { recursive: true });
   using _ = lock(`${folder}.lock`);
   if (!existsSync(ready)) {
+    if (!canInstallPythonPrograms())
+      throw new Error(`Installing ${name} needs Python ${PYTHON_VERSION} or newer, with venv.`);
     console.log(`Installing ${name}, once.`);
     const options = ["--quiet", "--disable-pip-version-check", "--require-hashes", ...more(folder)];
     run("python3", ["-m", "venv", "--clear", folder]);
-    run(join(folder, "bin/pip"), [verb, ...options, "--requirement", requirements]);
+    run(join(folder, "bin/pip"), [verb, ...options, "--requirement", resolve(requirements)]);
     writeFileSync(ready, "");
   }
   return folder;
@@ -65,6 +81,6 @@ function lock(file: string): Disposable {
 }
 
 function run(program: string, args: readonly string[]): void {
-  const { status, error } = spawnSync(program, args, { stdio: "inherit" });
+  const { status, error } = spawnSync(program, args, { cwd: CHECKOUT, stdio: "inherit" });
   if (status !== 0) throw new Error(`${program} ${args[0]} failed`, { cause: error });
 }

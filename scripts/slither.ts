@@ -1,7 +1,7 @@
 /**
  * Analyses the contracts with Slither and fails if it finds something: `node scripts/slither.ts`.
  *
- * Needs Python 3.10 or newer. Installs Slither from `scripts/slither.requirements.txt` into the user's cache, once.
+ * Needs the Python of `.python-version`. Installs Slither from `scripts/slither.requirements.txt` into the user's cache, once.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

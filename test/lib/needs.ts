@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { devNull } from "node:os";
 import { delimiter, join } from "node:path";
 import { hasUserNamespaces, kubernetesBlockers } from "../../packages/machine/check.mjs";
+import { canInstallPythonPrograms, PYTHON_VERSION } from "../../scripts/python-programs.ts";
 
 /** Debian's Chromium; `DEKUPER_CHROMIUM` names another. */
 export const CHROMIUM = process.env.DEKUPER_CHROMIUM ?? "/usr/bin/chromium";
@@ -31,7 +32,8 @@ const probes = {
   },
   pip: runs("Python 3 with pip", ["python3", "-c", "import pip"]),
   python: runs("Python 3", ["python3", "-c", ""]),
-  "python-venv": runs("Python 3 with venv", ["python3", "-c", "import ensurepip, venv"]),
+  "python-venv": () =>
+    canInstallPythonPrograms() ? undefined : `Python ${PYTHON_VERSION} or newer with venv`,
   // Root in an ordinary container may not mount.
   root: runs("root with the right to mount", ["unshare", "--mount", "--net", "true"]),
   "user-namespaces": () => (hasUserNamespaces() ? undefined : "user namespaces"),

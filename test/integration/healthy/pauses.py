@@ -83,7 +83,7 @@ def asynchronous_server():
 
 def a_breakpoint():
     os.dup2(os.pipe()[0], 0)
-    breakpoint()
+    breakpoint()  # noqa: T100
     print("continued")
 
 
