@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 )
@@ -38,9 +39,7 @@ func (p podWithInputs) attempt(number int, script string) string {
 	}
 	log := strings.TrimPrefix(p.log(), before)
 	root, chunks := p.snapshot()
-	for name, chunk := range chunks {
-		p.chunks[name] = chunk
-	}
+	maps.Copy(p.chunks, chunks)
 	p.order["output"] = []string{root}
 	return log
 }

@@ -124,7 +124,7 @@ func (e *ending) end() {
 	e.waitWhile(func() bool { return anyIsRunning(workers) && time.Since(e.signalledAt) < torchrunSuspendDelay })
 	for _, launcher := range launchers {
 		_ = syscall.Kill(launcher.pid, syscall.SIGSTOP)
-		e.waiting = append(e.waiting, &waitingDelivery{delivery: delivery{to: launcher, after: workers, suspends: true}})
+		e.waiting = append(e.waiting, &waitingDelivery{to: launcher, after: workers, suspends: true})
 	}
 	e.waitWhile(func() bool { return slices.ContainsFunc(groups, groupExists) })
 }

@@ -1,7 +1,6 @@
 package container
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,7 +39,8 @@ const forkedWithoutExec = 0x40
 // readStat returns the fields of a stat file in /proc that follow the program's name.
 func readStat(path string) []string {
 	text, _ := os.ReadFile(path)
-	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	_, fields, _ := strings.CutLast(string(text), ")")
+	return strings.Fields(fields)
 }
 
 func readProcess(pid int) (found process, exists bool) {

@@ -6,7 +6,6 @@
 package hang
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -179,7 +178,8 @@ func countNetworkBytes() (total int64) {
 // readStat returns the fields of a stat file that follow the program's name.
 func readStat(folder string) []string {
 	text, _ := os.ReadFile(folder + "/stat")
-	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	_, fields, _ := strings.CutLast(string(text), ")")
+	return strings.Fields(fields)
 }
 
 func sum(numbers []string) (total int64) {

@@ -54,7 +54,7 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 	for i, link := range t.Links {
 		visit(
 			link.Path,
-			stamped{entryAttributes: entryAttributes{kind: 'l', target: link.Target}, savedBy: link.By},
+			stamped{kind: 'l', target: link.Target, savedBy: link.By},
 			&t.Links[i].By,
 			nil,
 		)
@@ -62,7 +62,7 @@ func (t *tree) forEachEntry(visit func(name string, current stamped, by *string,
 	for i, folder := range t.Folders {
 		visit(
 			folder.Path,
-			stamped{entryAttributes: entryAttributes{kind: 'd', mode: folder.attributes().exactMode()}, savedBy: folder.By},
+			stamped{kind: 'd', mode: folder.attributes().exactMode(), savedBy: folder.By},
 			&t.Folders[i].By,
 			nil,
 		)

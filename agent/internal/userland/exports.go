@@ -58,7 +58,7 @@ func exportsIn(environment string) environmentChanges {
 // some shells drop those variables.
 func parseEnvironment(environment string) map[string]string {
 	variables := map[string]string{}
-	for _, entry := range strings.Split(environment, "\x00") {
+	for entry := range strings.SplitSeq(environment, "\x00") {
 		name, value, found := strings.Cut(entry, "=")
 		if found && !slices.Contains(shellInternalVariables, name) && !strings.ContainsAny(name, ".-") {
 			variables[name] = value
