@@ -1,7 +1,7 @@
 /** Maps Python import names to the packages that provide them. */
 import { normalizePackageName } from "./versions.ts";
 
-/** `sys.stdlib_module_names` of Python 3.11 to 3.14. */
+/** `sys.stdlib_module_names` of Python 3.11 to 3.15. */
 const STDLIB_MODULES: ReadonlySet<string> = new Set(
   `abc aifc annotationlib antigravity argparse array ast asynchat asyncio asyncore atexit audioop base64 bdb
 binascii bisect builtins bz2 cProfile calendar cgi cgitb chunk cmath cmd code codecs codeop collections
@@ -12,8 +12,8 @@ gettext glob graphlib grp gzip hashlib heapq hmac html http idlelib imaplib imgh
 ipaddress itertools json keyword lib2to3 linecache locale logging lzma mailbox mailcap marshal math
 mimetypes mmap modulefinder msilib msvcrt multiprocessing netrc nis nntplib nt ntpath nturl2path numbers
 opcode operator optparse os ossaudiodev pathlib pdb pickle pickletools pipes pkgutil platform plistlib
-poplib posix posixpath pprint profile pstats pty pwd py_compile pyclbr pydoc pydoc_data pyexpat queue quopri
-random re readline reprlib resource rlcompleter runpy sched secrets select selectors shelve shlex shutil
+poplib posix posixpath pprint profile profiling pstats pty pwd py_compile pyclbr pydoc pydoc_data pyexpat
+queue quopri random re readline reprlib resource rlcompleter runpy sched secrets select selectors shelve shlex shutil
 signal site smtpd smtplib sndhdr socket socketserver spwd sqlite3 sre_compile sre_constants sre_parse ssl
 stat statistics string stringprep struct subprocess sunau symtable sys sysconfig syslog tabnanny tarfile
 telnetlib tempfile termios textwrap this threading time timeit tkinter token tokenize tomllib trace

@@ -5,7 +5,10 @@ const IMAGE_PYTHON_MINORS = [11, 12, 13];
 /** Python 3 minor versions in order of preference. Most packages have wheels for the first ones. */
 const PREFERRED_PYTHON_MINORS = [12, 11, 10, 9, 8, 7, 6, 13, 14, 15, 16];
 
-/** The first release of a compiled package that has wheels for Python 3.7, 3.8, and so on up to 3.13. */
+/**
+ * The first release of a compiled package that has wheels for Python 3.7, 3.8, and so on up to 3.13, the newest in
+ * `IMAGE_PYTHON_MINORS`. A later Python is installed only if the project declares it, and then its pins have no say.
+ */
 const FIRST_RELEASES_WITH_WHEELS: ReadonlyMap<string, string> = new Map([
   ["matplotlib", "2.2.2 3.1.2 3.3.3 3.4.3 3.6.0 3.7.3 3.9.2"],
   ["numpy", "1.14.5 1.17.3 1.19.3 1.21.2 1.23.2 1.26.0 2.1.0"],

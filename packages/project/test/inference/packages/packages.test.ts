@@ -327,6 +327,23 @@ describe("a project's torch", () => {
     assert.match(setup, /--python '<3.10' --fallback-python 3.9 .* --imports torch$/m);
     assert.equal((await required("numpy<2")).said, "");
   });
+
+  it("comes with Python 3.15 if the project asks for it", async () => {
+    const script = { "train.py": "import profiling.sampling, torch" };
+    const declared = await install({ ...script, "pyproject.toml": `${PROJECT}requires-python = ">=3.15"` });
+    assert.match(declared.setup, /--python '>=3.15' --fallback-python 3.15 --imports torch$/m);
+    assert.equal(declared.said, "");
+    const chosen = await locked(uvLock("", {}), { ...script, ".python-version": "3.15\n" });
+    assert.match(chosen.setup, /--fallback-python 3.15 /);
+  });
+
+  it("ignores the .python-version of a folder above the project", async () => {
+    const project = { "a/pyproject.toml": PROJECT, "a/uv.lock": uvLock("", {}), "a/train.py": "" };
+    const options = { folders: ["a", ""], script: "a/train.py" };
+    const { setup } = await install({ ...project, ".python-version": "3.14\n" }, options);
+    assert.match(setup, /--uv-sync/);
+    assert.equal(setup, (await install(project, options)).setup);
+  });
 });
 
 it("warns if GPUs are rented for a JAX without CUDA", async () => {
