@@ -7,7 +7,11 @@ export const cacheDir = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cac
 
 export const isNodeNewEnough = Number.parseInt(process.versions.node, 10) >= 26;
 
-/** @type {(program: string) => boolean} */
-export function isOnPath(program) {
-  return (process.env.PATH ?? "").split(delimiter).some((folder) => existsSync(join(folder, program)));
+/** @type {(program: string) => string | undefined} */
+export function findOnPath(program) {
+  const paths = (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, program));
+  return paths.find((path) => existsSync(path));
 }
+
+/** @type {(program: string) => boolean} */
+export const isOnPath = (program) => findOnPath(program) !== undefined;

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { withLock } from "./lock.mjs";
-import { cacheDir } from "./machine.mjs";
+import { cacheDir, findOnPath } from "./machine.mjs";
 import { withProgress } from "./messages.mjs";
 import { runNpm } from "./programs.mjs";
 
@@ -35,8 +35,7 @@ export async function provideNpm() {
  * @type {() => string | undefined}
  */
 function ownVersion() {
-  const programs = (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, "npm"));
-  const program = programs.find((path) => existsSync(path));
+  const program = findOnPath("npm");
   const manifest = program && join(dirname(dirname(realpathSync(program))), "package.json");
   if (!manifest || !existsSync(manifest)) return undefined;
   const { name, version } = JSON.parse(readFileSync(manifest, "utf8"));

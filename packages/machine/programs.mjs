@@ -1,9 +1,9 @@
 /** Runs other programs, so that signals and exit codes pass through this process. */
 import { spawn } from "node:child_process";
-import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readFileSync, realpathSync } from "node:fs";
 import { constants } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { cacheDir } from "./machine.mjs";
+import { cacheDir, findOnPath } from "./machine.mjs";
 import { clearProgress, SetupError } from "./messages.mjs";
 
 /** @import { ChildProcess, SpawnOptions } from "node:child_process" */
@@ -67,8 +67,13 @@ export function handOn(node, file, args) {
   });
 }
 
-/** @type {(node: string) => NodeJS.ProcessEnv} */
+/**
+ * Makes this Node the one on the PATH. If it already is, its folder stays in its place, and so shadows no other program.
+ * @type {(node: string) => NodeJS.ProcessEnv}
+ */
 export function withNode(node) {
+  const found = findOnPath("node");
+  if (found !== undefined && realpathSync(found) === node) return { ...process.env };
   return { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter) };
 }
 

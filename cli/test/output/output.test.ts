@@ -28,8 +28,8 @@ function recorded(json = false, invocation?: Invocation) {
   const streams = { stdout, stderr, stdin: new PassThrough() } as unknown as Streams;
   return {
     out: new Terminal(streams, json, invocation),
-    printed: () => String(stdout.read() ?? ""),
-    noted: () => String(stderr.read() ?? ""),
+    printed: () => String(stdout.read(stdout.readableLength) ?? ""),
+    noted: () => String(stderr.read(stderr.readableLength) ?? ""),
   };
 }
 

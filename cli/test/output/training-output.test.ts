@@ -46,7 +46,7 @@ describe("the merged log on a terminal", () => {
     const screen: string[] = [];
     const painted = () => {
       t.mock.timers.tick(150);
-      const written = String(stdout.read() ?? "").replaceAll("\u001b", "^");
+      const written = String(stdout.read(stdout.readableLength) ?? "").replaceAll("\u001b", "^");
       for (const part of written.split(/(\^\[\d+A\^\[J)/)) {
         const [, up] = /^\^\[(\d+)A/.exec(part) ?? [];
         if (up === undefined) screen.push(...part.split("\n").slice(0, -1));

@@ -37,7 +37,7 @@ export const sizeSchema = z
   .transform((given) => bytesOf(given) ?? 0);
 /** An amount of disk space, given as a size or a percentage. */
 export const sizeOrPercentSchema = z
-  .union([z.string(), z.int().min(0)])
+  .union([z.string(), z.int(INVALID_SIZE_MESSAGE).min(0, INVALID_SIZE_MESSAGE)])
   .transform((given, context): { readonly bytes: number } | { readonly share: number } => {
     if (/^\d{1,2}%$/.test(String(given))) return { share: Number.parseInt(String(given), 10) / 100 };
     const bytes = bytesOf(given);

@@ -145,9 +145,9 @@ describe("a slow reader", () => {
       const raw = await client.raw(node, "get");
       raw.pause(); // before the first byte: its window is never opened again
       raw.send(encodeFrame(encodeRequest("get", { digest: part.name })));
+      await eventually("the node has begun", () => raw.readBufferLength > 0);
       await eventually("the node has cut it", () => raw.status !== "open");
     });
-    assert.ok(sent() > 0, "the node had begun");
     assert.ok(sent() < 6 * MIB, `${sent()} bytes were sent to a reader that reads nothing`);
   });
 });

@@ -16,7 +16,7 @@ function printed(t: TestContext, terminal: object, activity: string): string {
     progress.activity(activity);
   }
   progress.done("ready");
-  return stripVTControlCharacters(`${stream.read()}`);
+  return stripVTControlCharacters(`${stream.read(stream.readableLength)}`);
 }
 
 describe("the progress of a long step", () => {

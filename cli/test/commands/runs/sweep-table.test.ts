@@ -26,7 +26,7 @@ function screenOf(trials: readonly TrialResult[]): string {
   const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 80 });
   const out = new Terminal({ stdout, stderr: stdout } as never, false);
   reportSweep("fit", trials, undefined, {}, TOKEN).print(out);
-  const text = stripVTControlCharacters(`${stdout.read()}`);
+  const text = stripVTControlCharacters(`${stdout.read(stdout.readableLength)}`);
   for (const line of text.split("\n")) assert.ok(line.length <= 80, line);
   return text;
 }

@@ -3,18 +3,15 @@
  * a peer, a relay or hole punching. libp2p's connection gater cannot do this: it sees a name before it is resolved.
  */
 
-import { addAbortListener, once } from "node:events";
+import { addAbortListener } from "node:events";
 import { isIP, type LookupFunction } from "node:net";
 import { DekuperError, directHost } from "@dekuper/protocol";
 import { proxyFor } from "@dekuper/protocol/thread";
+import { openPlainWebSocket, openWebSocket } from "@dekuper/protocol/web-socket";
 import type { DialTransportOptions, Transport } from "@libp2p/interface";
 import { webSockets } from "@libp2p/websockets";
-import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
-import { WebSocket } from "ws";
+import type { Multiaddr } from "@multiformats/multiaddr";
 import type { DialPolicy } from "./policy.ts";
-
-/** libp2p resets a WebSocket with this code, which `ws` refuses to send. */
-const ABNORMAL_CLOSURE = 1006;
 
 interface CheckedDialOptions extends DialTransportOptions {
   /** The allowed addresses of the multiaddr's host. Unset if it needs no check. */
@@ -52,38 +49,23 @@ export const pinnedWebSockets: ReturnType<typeof webSockets> = (components) => {
   };
   const connect = transport._connect.bind(transport);
   transport._connect = async (address, options) => {
-    if (options.checked === undefined) return connect(address, options);
-    const [host, port, [ip]] = [hostOf(address), Number(componentOf(address, "tcp")), options.checked];
+    const { checked, lookup, signal } = options;
+    const [host, port, ip] = [hostOf(address), Number(componentOf(address, "tcp")), checked?.[0]];
     const isPlain = !address.getComponents().some(({ name }) => name === "tls" || name === "wss");
     // A proxy gets the address, since it would resolve a name itself.
     if (isPlain && proxyFor(host, port, process.env, isPlain) !== undefined)
-      return connect(multiaddr(`/ip${isIP(ip)}/${ip}/tcp/${port}/ws`), options);
+      return openPlainWebSocket({ host: ip ?? host, port }, signal);
+    if (ip === undefined) return connect(address, options);
     const name = componentOf(address, "sni") ?? host;
     const url = new URL(`${isPlain ? "ws" : "wss"}://${isIP(name) === 6 ? `[${name}]` : name}:${port}`);
     url.pathname = componentOf(address, "http-path") ?? "";
     // A URL reads more texts as an IP address than a multiaddr does, and an IP address skips the lookup.
     if (url.hostname.startsWith("[") || isIP(url.hostname) > 0)
       url.hostname = isIP(ip) === 6 ? `[${ip}]` : ip;
-    return openWebSocket(url, options);
+    return openWebSocket(url, { lookup }, signal);
   };
   return transport;
 };
-
-async function openWebSocket(url: URL, { lookup, signal }: CheckedDialOptions): Promise<WebSocket> {
-  const options = { lookup, followRedirects: false, perMessageDeflate: false };
-  const socket = new WebSocket(url, options);
-  socket.binaryType = "arraybuffer";
-  socket.on("error", () => socket.terminate()); // libp2p learns of it from the unclean close.
-  const close = socket.close.bind(socket);
-  socket.close = (code) => (code === ABNORMAL_CLOSURE ? socket.terminate() : close(code));
-  try {
-    await once(socket, "open", { signal });
-    return socket;
-  } catch (error) {
-    socket.terminate();
-    throw error;
-  }
-}
 
 /** Throws for a multiaddr without a host, such as the path of a Unix socket, which the TCP transport would open. */
 function hostOf(address: Multiaddr): string {

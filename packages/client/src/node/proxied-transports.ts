@@ -25,20 +25,25 @@ export const proxiedTcp: TransportFactory = (components) => {
   return transport;
 };
 
-/** The `WebSocket` of Node.js already honours `useProxy`, but never says why it failed, so this adds the proxy error. */
+/** With TLS, the `WebSocket` of Node.js honours `useProxy`, but never says why it failed. */
 export const proxiedWebSockets: TransportFactory = (components) => {
   const transport = webSockets()(components) as Transport & TransportInternals<unknown>;
   const open = transport._connect.bind(transport);
-  transport._connect = (address, options) =>
-    open(address, options).catch((error: unknown) => {
-      const target = targetOf(address);
-      const isPlain = !/\/(tls|wss)\b/.test(address.toString());
-      const proxy = target && proxyFor(target.host, target.port, process.env, isPlain)?.host;
-      const message = `The proxy ${proxy} gives no WebSocket to ${target?.host}:${target?.port}.`;
-      if (proxy)
-        reportProxyFailure(options, new DekuperError("PEER_UNREACHABLE", message, { details: { proxy } }));
+  transport._connect = async (address, options) => {
+    const target = targetOf(address);
+    const isPlain = !/\/(tls|wss)\b/.test(address.toString());
+    const proxy = target && proxyFor(target.host, target.port, process.env, isPlain)?.host;
+    if (target === undefined || proxy === undefined) return open(address, options);
+    try {
+      if (!isPlain) return await open(address, options);
+      const { openPlainWebSocket } = await import("@dekuper/protocol/web-socket");
+      return await openPlainWebSocket(target, options.signal);
+    } catch (error) {
+      const message = `The proxy ${proxy} gives no WebSocket to ${target.host}:${target.port}.`;
+      reportProxyFailure(options, new DekuperError("PEER_UNREACHABLE", message, { details: { proxy } }));
       throw error;
-    });
+    }
+  };
   return transport;
 };
 

@@ -58,6 +58,7 @@ const refineWithParser = <Schema extends z.ZodType>(
 
 const memorySchema = (...examples: string[]) =>
   refineWithParser(z.string("expected memory such as 64Gi"), parseMiB, ...examples);
+const countSchema = (message: string) => z.union([z.int(message), z.string()], message);
 const durationSchema = (most: number, ...examples: string[]) =>
   refineWithParser(
     z.string(`expected a duration such as ${examples[0]}`),
@@ -220,7 +221,7 @@ const fieldsSchema = z.strictObject({
     )
     .describe("What each worker needs."),
   workers: refineWithParser(
-    z.union([z.int(), z.string()], "expected a number such as 4, or a range such as 2-8"),
+    countSchema("expected a number such as 4, or a range such as 2-8"),
     parseWorkers,
     4,
     "2-8",
@@ -230,7 +231,7 @@ const fieldsSchema = z.strictObject({
       "Number of pods that run the command together. For a range, as many as are free. Default: 1, or 1 for each provider.",
     ),
   providers: refineWithParser(
-    z.union([z.int(), z.string()], "expected a number such as 2, a range such as 2-8, or any"),
+    countSchema("expected a number such as 2, a range such as 2-8, or any"),
     parseProviders,
     ...[2, "2-8", "any"],
   )
@@ -468,7 +469,7 @@ const fieldsSchema = z.strictObject({
 const roleSchema = z.strictObject(
   {
     replicas: refineWithParser(
-      z.union([z.int(), z.string()], "expected a number such as 4, or a range such as 2-8"),
+      countSchema("expected a number such as 4, or a range such as 2-8"),
       parseReplicas,
       4,
       "2-8",
