@@ -68,13 +68,14 @@ export function handOn(node, file, args) {
 }
 
 /**
- * Makes this Node the one on the PATH. If it already is, its folder stays in its place, and so shadows no other program.
+ * Makes this Node the one on the PATH. Its folder comes first only if that is needed, since it shadows other programs too.
  * @type {(node: string) => NodeJS.ProcessEnv}
  */
 export function withNode(node) {
   const found = findOnPath("node");
-  if (found !== undefined && realpathSync(found) === node) return { ...process.env };
-  return { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter) };
+  const folders = [dirname(node), process.env.PATH];
+  if (found === undefined || realpathSync(found) === node) folders.reverse();
+  return { ...process.env, PATH: folders.join(delimiter) };
 }
 
 /**
