@@ -102,6 +102,14 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "python train.py",
     log: [/its own Python 3\.9/, /^1\.19\.5 3\.9\./m],
   },
+  "a project that requires Python 3.15": {
+    files: {
+      "train.py": "import profiling, sys, webcolors\nprint(sys.version)",
+      "pyproject.toml": project('dependencies = ["webcolors"]').replace("3.10", "3.15"),
+    },
+    command: "python train.py",
+    log: [/its own Python 3\.15/, /^3\.15\./m],
+  },
   "a flat layout that setuptools refuses, with an extra, under uv run": {
     files: {
       "toy/__init__.py": "",

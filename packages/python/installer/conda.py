@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 import tempfile
 from pathlib import Path
 
@@ -32,7 +33,8 @@ def read_file(file: str) -> tuple[dict, list[str], Requirements]:
         specs = [entry for entry in entries if not entry.endswith("=pypi_0")]
         config: dict = {"channels": DEFAULT_EXPORT_CHANNELS}
     else:
-        yaml = import_or_install("yaml", "pyyaml==6.0.2")
+        # No release has wheels for both Python 3.8 and 3.15.
+        yaml = import_or_install("yaml", "pyyaml==6.0.5" if sys.version_info >= (3, 10) else "pyyaml==6.0.3")
         config = yaml.load(text, yaml.BaseLoader)
         entries = config.get("dependencies") or []
         lines = [line for entry in entries if isinstance(entry, dict) for line in entry.get("pip") or []]

@@ -36,8 +36,10 @@ TORCH_FAMILY = re.compile(r"torch(vision|audio)?|numpy|(pytorch-)?triton|nvidia-
 def distributions_in(folders: list[str]) -> dict[str, Distribution]:
     found: dict[str, Distribution] = {}
     for distribution in distributions(path=folders):
-        for name in distribution.metadata.get_all("Name") or []:
-            found.setdefault(normalize_name(name), distribution)
+        # An incomplete removal leaves a folder without metadata, for which Python 3.15 raises this error.
+        with suppress(FileNotFoundError):
+            for name in distribution.metadata.get_all("Name") or []:
+                found.setdefault(normalize_name(name), distribution)
     return found
 
 

@@ -19,7 +19,7 @@ from tools import import_or_install
 
 def parse_toml(text: str) -> dict[str, Any]:
     try:
-        return import_or_install("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli==2.2.1").loads(text)
+        return import_or_install("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli==2.5.0").loads(text)
     except ValueError:
         # The client has already warned the user about the invalid TOML when it planned the task.
         return {}

@@ -50,7 +50,7 @@ def import_or_install(module: str, requirement: str) -> ModuleType:
 
 def conda_install(prefix: str | Path, *packages: str) -> None:
     shutil.rmtree(prefix, ignore_errors=True)
-    env = {"PYTHONPATH": str(pip_install_to_folder("py-rattler==0.30.0"))}
+    env = {"PYTHONPATH": str(pip_install_to_folder("py-rattler==0.30.2"))}
     run(sys.executable, "-c", CONDA_INSTALL_SCRIPT, prefix, *packages, env=env)
 
 
@@ -78,7 +78,7 @@ def find_uv(is_offline: bool) -> str | None:
     if shutil.which("uv") or is_offline:
         return shutil.which("uv")
     try:
-        program = str(pip_install_to_folder("uv==0.9.5") / "bin" / "uv")
+        program = str(pip_install_to_folder("uv==0.14.1") / "bin" / "uv")
     except CommandError:
         return None
     return program if command_succeeds(program, "--version") else None

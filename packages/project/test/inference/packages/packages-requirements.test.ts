@@ -5,13 +5,12 @@ import { describe, it } from "node:test";
 import { unless } from "../../../../../test/lib/needs.ts";
 import { NOT_TEXT, SAVED_BY_EDITORS } from "../../../../protocol/test/encodings.ts";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { isStdlibModule } from "../../../src/inference/packages/import-names.ts";
 import { allowsVersion } from "../../../src/inference/packages/versions.ts";
 import { type Files, install, PROJECT, required, SETUP } from "../../package-projects.ts";
 
-/** Returns the lines that the installer reads from a project's requirements. */
-async function repaired(files: Files): Promise<string[]> {
-  const code =
-    'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")';
+/** Runs code beside the installer's modules, in a folder with these files. Returns the lines that it prints. */
+async function printedBy(code: string, files: Files = {}): Promise<string[]> {
   const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../../python/installer") };
   return execFileSync("python3", ["-Bc", code], {
     cwd: scratchFolder(files),
@@ -22,6 +21,32 @@ async function repaired(files: Files): Promise<string[]> {
     .trimEnd()
     .split("\n");
 }
+
+/** Returns the lines that the installer reads from a project's requirements. */
+const repaired = (files: Files) =>
+  printedBy(
+    'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")',
+    files,
+  );
+
+describe("with this machine's Python", { skip: unless("python") }, () => {
+  it("the plan knows every standard module", async () => {
+    const modules = await printedBy('import sys; print(*sys.stdlib_module_names, sep="\\n")');
+    assert.deepEqual(
+      modules.filter((module) => !isStdlibModule(module)),
+      [],
+    );
+  });
+
+  it("the installer skips what an incomplete removal has left of a package", async () => {
+    const code = 'from environment import distributions_in; print(*distributions_in(["site"]))';
+    const files = {
+      "site/a-1.dist-info/METADATA": "Name: a\nVersion: 1\n",
+      "site/b-1.dist-info/REQUESTED": "",
+    };
+    assert.deepEqual(await printedBy(code, files), ["a"]);
+  });
+});
 
 describe("requirements that pip would refuse", { skip: unless("python") }, () => {
   const TEXT = "# für\nnumpy\ntorch==2.4.0\n";
