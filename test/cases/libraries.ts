@@ -46,7 +46,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     assert.doesNotMatch(log, /^Installing packages/m);
     const [before = [], after = []] = log
       .split(/^resuming from checkpoints\/checkpoint-\d+$/m)
-      .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));
+      .map((text) => [...text.matchAll(/^\{'loss': '([\d.]+)'/gm)].map(([, loss]) => Number(loss)));
     assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
     assert.match(await dekuper("show").output(), /loss/);
   });

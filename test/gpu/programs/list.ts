@@ -68,12 +68,13 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 const own = (name: string): string => read(`test/gpu/programs/${name}`);
 
-/** The requirements of each task. The recipes and the RL example pin the newest Transformers. */
+/** The requirements of each task. The recipes and the examples pin the newest Transformers. */
 export const REQUIREMENTS = {
   newest: ["recipes/requirements.txt", "recipes/requirements-4bit.txt", "../../examples/rl/requirements.txt"]
     .map((path) => read(join("packages/python", path)))
     .join(""),
-  older: read("examples/fine-tune/requirements.txt"),
+  // Many projects still pin Transformers 4. An older PEFT fails beside the torchao of NVIDIA's image.
+  older: "transformers==4.57.1\npeft==0.19.1\n",
 } as const;
 
 /** TRL's trainer multiplies matrices in bfloat16. */
@@ -211,15 +212,15 @@ export async function writePrograms(
         { usesTorchrun: true, capability: TRL_CAPABILITY, env: { STEPS: "2" } },
       ),
       ...recipes,
+      script("readme", example("fine-tune", "tune.py", "lines.txt"), {
+        ...{ architecture: "gpt2", model: "distilbert/distilgpt2" },
+        env: { STEPS: "2" },
+      }),
       llama("llama-newest"),
     ],
     older: [
       compiled("cuda"),
       compiled("cpu"),
-      script("readme", example("fine-tune", "tune.py", "lines.txt"), {
-        ...{ architecture: "gpt2", model: "distilbert/distilgpt2" },
-        env: { STEPS: "2" },
-      }),
       llama("llama-older"),
       // As in most images of other makers.
       llama("llama-no-compiler", { PATH: "/nowhere" }),
