@@ -8,7 +8,7 @@ from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainerCallback, 
 from transformers.trainer_utils import get_last_checkpoint
 
 CHECKPOINT_DIR = os.environ["CHECKPOINT_DIR"]
-model = GPT2LMHeadModel(GPT2Config(8000, 8, 256, 1, 2))
+model = GPT2LMHeadModel(GPT2Config(vocab_size=8000, n_positions=8, n_embd=256, n_layer=1, n_head=2))
 model.register_buffer("saved_at", torch.zeros(1))
 
 
