@@ -67,8 +67,10 @@ export function mergeSiteStatuses(
   };
 }
 
-/** Returns the status of the site that decides how a run ended. */
-function decidingStatusOf(statuses: readonly RunStatus[]): RunStatus | undefined {
+/** Returns the status of the site that decides how a run ended. One that only followed another's end comes last. */
+function decidingStatusOf(all: readonly RunStatus[]): RunStatus | undefined {
+  const follows = ({ ended }: RunStatus): number => Number(ended?.reason === "other-provider-ended");
+  const statuses = all.toSorted((one, other) => follows(one) - follows(other));
   const results = statuses.flatMap((status) => (status.result ? { ...status.result, status } : []));
   return results.length > 0
     ? decidingResultOf(results).status
