@@ -29,6 +29,8 @@ jobs:
         with: {node-version: 26.15.1, cache: npm}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with: {go-version-file: agent/go.mod, cache-dependency-path: agent/go.sum}
+      - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
+        with: {python-version-file: .python-version}
       - name: Allow the user namespaces that isolate light pods
         run: sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
       - name: Fail if suites would be skipped for a missing requirement

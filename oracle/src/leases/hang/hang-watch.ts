@@ -48,7 +48,7 @@ export interface HangWatchDeps {
 
 const REVIEW_INTERVAL_SECONDS = 3;
 const REQUEST_TIMEOUT_MS = 15_000;
-/** For how long after a restart or stop the run's other providers are told of its cause, so that they do the same. */
+/** For how long after a restart or stop the consumer is told of its cause, and so are the other providers, which do the same. */
 const VERDICT_LIFETIME_SECONDS = 45;
 
 /** One attempt of a lease. Times are in Unix seconds. */
@@ -93,9 +93,13 @@ export class HangWatch {
         });
   }
 
-  /** A run that was stopped as stuck keeps its alert, which is the cause of its end. */
+  /**
+   * A run that was stopped as stuck keeps its alert, which is the cause of its end. After a restart it stays a while,
+   * because a short limit restarts the run before any client has asked.
+   */
   alertsOf(record: LeaseRecord): Alert[] {
-    const alert = record.stopReason?.reason === "stuck" ? record.hang?.alert : this.watchedOf(record)?.alert;
+    const wasEnded = record.stopReason?.reason === "stuck" || this.recentVerdictOf(record) !== undefined;
+    const alert = wasEnded ? record.hang?.alert : this.watchedOf(record)?.alert;
     return alert === undefined ? [] : [alert];
   }
 
@@ -105,8 +109,7 @@ export class HangWatch {
 
   /** Returns what to tell the run's other providers. Those of other roles do not learn where this one's code is. */
   answerFor(record: LeaseRecord): Standstill | undefined {
-    const { verdict } = this.attempts.get(leaseName(record)) ?? {};
-    const standstill = verdict && this.now() < verdict.until ? verdict.standstill : this.standstillOf(record);
+    const standstill = this.recentVerdictOf(record) ?? this.standstillOf(record);
     return standstill && record.envelope.group !== undefined ? { ...standstill, places: [] } : standstill;
   }
 
@@ -198,6 +201,11 @@ export class HangWatch {
         canRestart: canRestart(record, spec, times.steps?.last),
       },
     );
+  }
+
+  private recentVerdictOf(record: LeaseRecord): Standstill | undefined {
+    const { verdict } = this.attempts.get(leaseName(record)) ?? {};
+    return verdict && this.now() < verdict.until ? verdict.standstill : undefined;
   }
 
   private timesOf(record: LeaseRecord): AttemptTime | undefined {
