@@ -13,8 +13,8 @@ export interface LightImage {
   readonly prefix?: string;
   /** True if the folder is a Python installation, into which a pod may install packages. */
   readonly isPython?: boolean;
-  /** A subfolder with programs that are used only if the machine lacks them. */
-  readonly lastOnPath?: string;
+  /** A subfolder with programs, which come before the machine's on the PATH. */
+  readonly morePrograms?: string;
 }
 
 /** What a light cluster takes from the cache. */

@@ -17,7 +17,7 @@ import type { LightImage } from "../settings.ts";
 import { imageOf } from "./images.ts";
 
 const SITE = "lib/python3.??/site-packages";
-/** Triton and torch.compile need them at run time, and the machine may have none. */
+/** Triton and torch.compile need them at run time, and the machine's may be missing, or need files that pods do not see. */
 const COMPILERS = "compilers";
 
 /** `prefix` is the folder of the torch image. */
@@ -40,7 +40,7 @@ export async function ensureCudaImage(
       writeFileSync(join(draft, site, "conda-libstdcxx.pth"), preload);
     }
   });
-  return { ...imageOf("torch-cuda", folder), prefix, isPython: true, lastOnPath: `${COMPILERS}/bin` };
+  return { ...imageOf("torch-cuda", folder), prefix, isPython: true, morePrograms: `${COMPILERS}/bin` };
 }
 
 /** Its libraries have the names of the wheels' own, so they must go too. `torchrun` works with any torch. */

@@ -74,12 +74,12 @@ export async function createPodFiles(
  * `root` and `prefix`: where the task sees the pod's folder and the image's.
  */
 export function imageVariables(
-  { isPython, lastOnPath }: LightImage,
+  { isPython, morePrograms }: LightImage,
   root: string,
   prefix: string | undefined,
 ): Record<string, string> {
   return {
-    PATH: [prefix && `${prefix}/bin`, root + TOOLS, SYSTEM_PATH, lastOnPath && `${prefix}/${lastOnPath}`]
+    PATH: [prefix && `${prefix}/bin`, root + TOOLS, morePrograms && `${prefix}/${morePrograms}`, SYSTEM_PATH]
       .filter(Boolean)
       .join(":"),
     HOME: root + HOME,
