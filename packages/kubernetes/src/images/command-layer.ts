@@ -1,6 +1,6 @@
 /** The image with the `dekuper` command has two layers: Node, which all clusters share, and the command, which changes with its sources. */
 import { createReadStream, createWriteStream, globSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
 import { pack } from "tar-stream";
@@ -12,16 +12,27 @@ const CLI = fileURLToPath(new URL("../../../../cli", import.meta.url));
 const HOME = "opt/dekuper";
 const BUNDLE = "dist/bundle";
 
+/**
+ * Returns the machine's files by their paths in the image, given what `ldd` prints. The image has no cache for the loader,
+ * so each library goes beside libc, wherever the machine keeps it.
+ */
+export function nodeFiles(ldd: string): Map<string, string> {
+  const folder = dirname(/libc\.so\.6 => (\S+)/.exec(ldd)?.[1] ?? "/lib/libc.so.6");
+  const files = new Map([["/bin/node", process.execPath]]);
+  for (const [, name, from = ""] of ldd.matchAll(/^\s*(?:(\S+) => )?(\/\S+)/gm))
+    files.set(name === undefined ? from : resolve(folder, name), from);
+  return files;
+}
+
 /** Writes a layer with busybox, and with this process's Node and its libraries. */
 export async function writeNodeLayer(busybox: string, output: string): Promise<void> {
-  const libraries = new Set((await runCommand("ldd", [process.execPath])).match(/\/\S+/g));
+  const files = nodeFiles(await runCommand("ldd", [process.execPath]));
   const layer = pack();
   const written = pipeline(layer, createWriteStream(output));
   await addBusybox(busybox, layer);
   layer.entry(header("usr/bin/env", { type: "symlink", linkname: "/bin/busybox" }));
-  for (const from of [...libraries, process.execPath]) {
-    const name = from === process.execPath ? "bin/node" : from.slice(1);
-    const entry = layer.entry(header(name, { mode: 0o755, size: statSync(from).size }));
+  for (const [path, from] of files) {
+    const entry = layer.entry(header(path.slice(1), { mode: 0o755, size: statSync(from).size }));
     await pipeline(createReadStream(from, { highWaterMark: 1 << 20 }), entry);
   }
   layer.finalize();

@@ -60,7 +60,7 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
   node: {
     config: { Env: ["PATH=/bin"] },
     contents: ensureBusybox,
-    sources: () => [process.version],
+    sources: () => [process.version, process.execPath],
     isLarge: true,
     writeLayer: (output, { contents }) => writeNodeLayer(contents, output),
   },
