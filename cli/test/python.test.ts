@@ -93,6 +93,24 @@ run.wait()`);
     await market.run(["stop", "detached", "--now"]);
   });
 
+  it("name a run, wait with a time limit, and read its last metrics", {
+    skip: unless("python"),
+  }, async () => {
+    await market.write(
+      "scored.yaml",
+      task("echo step 1 loss 0.5 acc 0.25; echo step 2 loss nan acc 0.75; sleep 600"),
+    );
+    const code = `import dekuper
+run = dekuper.run("scored.yaml", name="trial-7")
+next(piece for piece in run.follow() if "0.75" in piece.text)
+try:
+    run.wait(timeout=1)
+except dekuper.DekuperError as error:
+    print(error.code, dekuper.find("trial-7").show()["phase"], run.metrics(), run.metrics("acc"))
+run.stop(now=True)`;
+    assert.equal(await python(code), "TIMED_OUT running {'loss': nan} {'acc': 0.75}\n");
+  });
+
   it("stop a run from Python, and get errors with their codes", { skip: unless("python") }, async () => {
     await market.write("long.yaml", task("echo begun; sleep 600"));
     const code = `import dekuper

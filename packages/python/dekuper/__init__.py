@@ -10,7 +10,7 @@ from typing import Any, Literal
 
 from dekuper.cancellation import stop_at_exit, stop_if_cancelled
 from dekuper.command import DekuperError, Json, answer
-from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags, _warn
+from dekuper.runs import Group, LogPiece, Run, _Deadline, _run_of, _to_flags, _warn
 from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
 from dekuper.snapshots import commit
@@ -42,6 +42,7 @@ def plan(
     file: Path,
     args: Sequence[str] = (),
     *,
+    name: str | None = None,
     gpu: str | None = None,
     cpu: int | None = None,
     memory: str | None = None,
@@ -58,6 +59,7 @@ def plan(
     extras: Words = (),
     apt: Words = (),
     setup: Words = (),
+    rebuild: bool = False,
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     keep: str | None = None,
@@ -88,9 +90,9 @@ def plan(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(after=_name_of(after))
+    flags += _to_flags(name=name, after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -101,6 +103,7 @@ def run(
     file: Path,
     args: Sequence[str] = (),
     *,
+    name: str | None = None,
     gpu: str | None = None,
     cpu: int | None = None,
     memory: str | None = None,
@@ -117,6 +120,7 @@ def run(
     extras: Words = (),
     apt: Words = (),
     setup: Words = (),
+    rebuild: bool = False,
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
     to: Path | None = None,
@@ -172,9 +176,9 @@ def run(
     flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(after=_name_of(after))
+    flags += _to_flags(name=name, after=_name_of(after))
     flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
@@ -184,7 +188,7 @@ def run(
     if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
     try:
-        status = started._poll_until(lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1)
+        status = started._poll_until(lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1, _Deadline())
     except KeyboardInterrupt:
         started.stop()
         raise
@@ -199,6 +203,8 @@ def sweep(
     args: Sequence[str] = (),
     *,
     max_parallel: int | None = None,
+    metric: str | None = None,
+    name: str | None = None,
     gpu: str | None = None,
     cpu: int | None = None,
     memory: str | None = None,
@@ -215,6 +221,7 @@ def sweep(
     extras: Words = (),
     apt: Words = (),
     setup: Words = (),
+    rebuild: bool = False,
     duration: str | None = None,
     signal: str | None = None,
     retries: int | None = None,
@@ -247,16 +254,16 @@ def sweep(
     code and data is kept, unless `rerun` is set. With `only_failed`, it is kept even if the code has changed. With
     `resume`, the others continue from their saves. `find_group` returns the sweep as a whole.
     """
-    sweep_arguments = [sweep_argument(name, choices) for name, choices in values.items()]
+    sweep_arguments = [sweep_argument(key, choices) for key, choices in values.items()]
     flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
     flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup)
+    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
     flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(after=_name_of(after))
+    flags += _to_flags(name=name, after=_name_of(after))
     flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
     flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    flags += _to_flags(resume=resume, rerun=rerun, only_failed=only_failed, max_parallel=max_parallel)
+    flags += _to_flags(resume=resume, rerun=rerun, only_failed=only_failed, max_parallel=max_parallel, metric=metric)
     submitted = _submit(file, args, env, if_running, flags, commands=_commands)
     return _runs_from_submission(submitted["trials"], stop_on_exit)
 
@@ -265,7 +272,7 @@ def run_commands(commands: Iterable[str | Sequence[str]], file: Path | None = No
     """Submits one job for each command, which is a line of shell or a list of arguments.
 
     All jobs get the project's files and packages, or those of the task file `file`. The options are those of `sweep`.
-    `find_group` returns the list as a whole, under the task file's name or else as "jobs".
+    `find_group` returns the list as a whole, under `name`, the task file's name or else as "jobs".
     """
     given = [commands] if isinstance(commands, str) else commands
     lines = [command if isinstance(command, str) else shlex.join(command) for command in given]

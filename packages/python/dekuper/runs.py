@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import time
 import warnings
@@ -18,6 +19,16 @@ Words = Union[str, "Sequence[str]"]
 """One value or a list of values, for a command-line flag that can be repeated."""
 
 _MAX_LONG_POLL_SECONDS = 300
+
+
+class _Deadline:
+    """The end of a time limit that several waits share."""
+
+    def __init__(self, seconds: float | None = None) -> None:
+        self._at = time.monotonic() + (math.inf if seconds is None else seconds)
+
+    def left(self) -> float:
+        return max(0, self._at - time.monotonic())
 
 
 @dataclass(frozen=True)
@@ -42,6 +53,14 @@ class Run:
         """
         return answer(["show", self.id, *(f"--metric={name}" for name in metrics)])
 
+    def metrics(self, *names: str) -> dict[str, float]:
+        """Returns the last value of the given metrics, or by default of those in `show`. It may be NaN."""
+        status = self.show(*names)
+        last: dict[str, Json] = {}
+        for name, points in [*status["figures"].items(), *status["nonFiniteFigures"].items()]:
+            last[name] = max(points[-1], last.get(name, points[-1]), key=lambda point: point["step"])
+        return {name: float(point["value"]) for name, point in last.items()}
+
     def stacks(self) -> list[Json]:
         """Returns the `stacks` of each worker's Python threads, without disturbing them. Those of ranks have a `place`."""
         workers: list[Json] = answer(["stacks", self.id])["workers"]
@@ -53,14 +72,15 @@ class Run:
             if event["event"] == "log":
                 yield LogPiece(event["worker"], event["text"])
 
-    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True, timeout: float | None = None) -> Json:
         """Waits until the run has ended, even if it changes providers, and returns the same status as `show`.
 
         Raises `DekuperError` unless the run has succeeded and its whole result is on this machine. With
         `check=False`, it returns however the run has ended, and downloads nothing itself. `seconds_between_looks` is the
-        polling interval. For a run that another machine supervises, it grows to 15 seconds.
+        polling interval. For a run that another machine supervises, it grows to 15 seconds. If the run has not ended
+        after `timeout` seconds, this raises `TIMED_OUT`, and the run continues.
         """
-        status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
+        status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks, _Deadline(timeout))
         if not check:
             if advice := status.get("advice"):
                 warnings.warn(f"{self.name}: {advice['cause']} Next, {advice['change']}.", stacklevel=2)
@@ -119,7 +139,7 @@ class Run:
     def _ids(self) -> list[str]:
         return [self.id]
 
-    def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float) -> Json:
+    def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float, deadline: _Deadline) -> Json:
         """Waits until the run's phase matches, and reports each of its warnings once.
 
         Each `show` after the first is a long poll. It ends when the run changes, or after a growing timeout, because
@@ -136,13 +156,17 @@ class Run:
             reported.update(messages)
             if is_target_phase(status["phase"]):
                 return status
+            if deadline.left() == 0:
+                message = f"{self.name} has not ended in time."
+                hint = "It continues. Wait again, or call stop."
+                raise DekuperError({"code": "TIMED_OUT", "message": message, "hint": hint, "retryable": True})
             is_managed = "controller" in status and not status["controller"]["isGone"]
             # If the background process that supervises the run has died, start a new one.
             if status["supervisor"] is None and status["project"] is not None and not is_managed:
                 answer(["attach", "--detach", *self._ids()])
-            timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout))
+            time.sleep(min(deadline.left(), max(0, asked_at + seconds - time.monotonic())))
+            timeout = min(_MAX_LONG_POLL_SECONDS, 2 * max(1, timeout), deadline.left())
             env["DEKUPER_LONG_POLL"] = json.dumps({"phase": status["phase"], "interval": seconds, "timeout": timeout})
-            time.sleep(max(0, asked_at + seconds - time.monotonic()))
 
 
 @dataclass(frozen=True)
@@ -156,8 +180,9 @@ class _RunWithRoles(Run):
         """Returns the lead's status, with the status of all `members` and their total `cost`."""
         return self._join([run.show(*metrics) for _, run in self._members])
 
-    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
-        statuses = [run.wait(seconds_between_looks, check=False) for _, run in self._members]
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True, timeout: float | None = None) -> Json:
+        deadline = _Deadline(timeout)
+        statuses = [run.wait(seconds_between_looks, check=False, timeout=deadline.left()) for _, run in self._members]
         if check:
             for (_, run), status in zip(self._members[1:], statuses[1:]):
                 if status["statement"] is not None and not status["isDelivered"]:
@@ -219,14 +244,17 @@ class Group:
         """Returns the run of each trial, best first."""
         return [Run(trial["id"], trial["name"]) for trial in self.show()["trials"]]
 
-    def wait(self, seconds_between_looks: float = 2, *, check: bool = True) -> Json:
+    def wait(self, seconds_between_looks: float = 2, *, check: bool = True, timeout: float | None = None) -> Json:
         """Waits until all trials have ended, and returns the same status as `show`.
 
         It then raises `DekuperError` if a trial has not succeeded or its result is missing, unless `check` is false.
+        After `timeout` seconds it raises `TIMED_OUT`, and the trials continue.
         """
+        deadline = _Deadline(timeout)
         # Trials start in their order, so waiting for the last few takes few commands, however many there are.
         while pending := [trial for trial in self._states() if trial["phase"] not in ("ended", "warm")]:
-            _Trial(pending[-1]["id"], pending[-1]["name"], self.name).wait(seconds_between_looks, check=False)
+            last = _Trial(pending[-1]["id"], pending[-1]["name"], self.name)
+            last.wait(seconds_between_looks, check=False, timeout=deadline.left())
         failures = []
         for trial in self._states() if check else ():
             if trial["isDelivered"] and trial["end"]:
