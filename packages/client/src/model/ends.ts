@@ -98,7 +98,7 @@ const RULES = {
     isFailure: true,
     label: "stuck",
     next: "resume",
-    cause: "it was stuck, and had no snapshot from which it could get further",
+    cause: "it was stuck, and either had no save to restart from, or hung again after its restart",
   },
   "cannot-finish": {
     isFailure: true,

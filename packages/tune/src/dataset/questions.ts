@@ -277,7 +277,7 @@ function rowRemedyOf({
   about: Question["about"];
   remedy: Question["remedy"];
 }): string {
-  if (remedy.mergesLabels) return "To make them one label: --merge-labels";
+  if (remedy.mergesLabels) return "To merge the spellings of each label: --merge-labels";
   if (remedy.maxLength) return `To read more of them: --max-length ${remedy.maxLength}`;
   if (remedy.model) return `To read more of them: --model ${remedy.model}`;
   return about === "long-rows" ? "Shorten or divide those rows." : "Correct those labels.";
