@@ -36,7 +36,7 @@ var publicPrograms = map[string]string{
 	"subword-nmt":   "subword-nmt learn-bpe -s 30000 --num-workers 2 -i $CORPUS -o codes",
 	"Sacremoses":    "sacremoses -l en -j 2 tokenize <$CORPUS >tokens",
 	"scikit-learn":  "pytest -q -p no:cacheprovider --pyargs sklearn.svm.tests.test_svm sklearn.neural_network",
-	"torch":         "python -m torch.utils.benchmark.examples.fuzzer",
+	"torch":         "python -m torch.utils.benchmark.examples.compare",
 	"Cython":        "cp $SITE/Cython/Compiler/Parsing.py parsing.py && cythonize -f -i parsing.py",
 	"pyperformance": "python $SITE/pyperformance/data-files/benchmarks/bm_concurrent_imap/run_benchmark.py",
 	"TensorBoard":   "tensorboard --logdir . --host 127.0.0.1 --port 0 --load_fast false",
