@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it } from "node:test";
-import { unless } from "../../test/lib/needs.ts";
-import { root } from "../../test/lib/run-suite.ts";
-import { launchCommands } from "../src/program/commands.ts";
+import { unless } from "../../../test/lib/needs.ts";
+import { root } from "../../../test/lib/run-suite.ts";
+import { launchCommands } from "../../src/program/commands.ts";
 
 const RENAMED: Record<string, string> = {
   with: "with_packages",
