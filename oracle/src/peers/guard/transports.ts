@@ -54,7 +54,7 @@ export const pinnedWebSockets: ReturnType<typeof webSockets> = (components) => {
     const isPlain = !address.getComponents().some(({ name }) => name === "tls" || name === "wss");
     // A proxy gets the address, since it would resolve a name itself.
     if (isPlain && proxyFor(host, port, process.env, isPlain) !== undefined)
-      return openPlainWebSocket({ host: ip ?? host, port }, signal);
+      return openPlainWebSocket({ host: ip ?? host, port }, componentOf(address, "http-path"), signal);
     if (ip === undefined) return connect(address, options);
     const name = componentOf(address, "sni") ?? host;
     const url = new URL(`${isPlain ? "ws" : "wss"}://${isIP(name) === 6 ? `[${name}]` : name}:${port}`);

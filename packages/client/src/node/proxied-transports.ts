@@ -37,7 +37,8 @@ export const proxiedWebSockets: TransportFactory = (components) => {
     try {
       if (!isPlain) return await open(address, options);
       const { openPlainWebSocket } = await import("@dekuper/protocol/web-socket");
-      return await openPlainWebSocket(target, options.signal);
+      const path = address.getComponents().find(({ name }) => name === "http-path")?.value;
+      return await openPlainWebSocket(target, path, options.signal);
     } catch (error) {
       const message = `The proxy ${proxy} gives no WebSocket to ${target.host}:${target.port}.`;
       reportProxyFailure(options, new DekuperError("PEER_UNREACHABLE", message, { details: { proxy } }));

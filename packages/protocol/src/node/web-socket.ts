@@ -8,9 +8,14 @@ import { type Target, tunnelTo } from "./tunnel.ts";
 const ABNORMAL_CLOSURE = 1006;
 
 /** Node's own asks a proxy for a `ws:` URL with a GET, whose upgrade most proxies drop. */
-export async function openPlainWebSocket(target: Target, signal: AbortSignal): Promise<WebSocket> {
+export async function openPlainWebSocket(
+  target: Target,
+  path: string | undefined,
+  signal: AbortSignal,
+): Promise<WebSocket> {
   const tunnel = await tunnelTo(target, signal);
   const url = new URL(`ws://${isIPv6(target.host) ? `[${target.host}]` : target.host}:${target.port}`);
+  url.pathname = path ?? "";
   return openWebSocket(url, tunnel ? { createConnection: () => tunnel } : {}, signal);
 }
 
