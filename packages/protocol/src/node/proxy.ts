@@ -43,7 +43,7 @@ function explainProxyError(error: Error, address: string): Error {
   if (proxy === undefined) return error;
   for (let cause = error?.cause; cause instanceof Error; cause = cause.cause) {
     const { code = "", message } = cause as NodeJS.ErrnoException;
-    const answer = /^Proxy response \((\d+)\)/.exec(message)?.[1] ?? CONNECT_ERROR_PATTERN.exec(code)?.[0];
+    const answer = /^Proxy .*\((\d+)\)/.exec(message)?.[1] ?? CONNECT_ERROR_PATTERN.exec(code)?.[0];
     if (answer === undefined) continue;
     // Set the message on both, because viem shows the cause's message while other callers show the error's.
     const words = proxyWords(proxy, `${url.hostname}:${port}`, answer);
