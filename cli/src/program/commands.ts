@@ -6,9 +6,11 @@
 import { localMarketHandlerLoader } from "../commands/plugins.ts";
 import { csvOption, dateRangeOptions } from "../commands/report-options.ts";
 import { approveCommand } from "../commands/runs/approve-command.ts";
+import { copyCommand, fetchCommand } from "../commands/runs/fetch-commands.ts";
+import { historyCommands } from "../commands/runs/history-commands.ts";
 import { tuneCommand } from "../commands/runs/tune/command.ts";
 import { tunedModelCommands } from "../commands/runs/tuned/commands.ts";
-import { type CommandDefinition, REPEATABLE_OPTION } from "../context/handler.ts";
+import type { CommandDefinition } from "../context/handler.ts";
 import { resumeOptions } from "../task/resume-flag.ts";
 import { commandsOption, sweepOptions } from "../task/sweep-options.ts";
 import { machineOptions, resultFolderOption, taskOptions, trustOption } from "../task/task-options.ts";
@@ -134,25 +136,7 @@ export const runCommands: readonly CommandDefinition[] = [
     options: [["--port <port>", "local port (default: the same one each time)"]],
     load: async () => (await import("../commands/app/open.ts")).openApp,
   },
-  {
-    usage: "list",
-    alias: "ls",
-    about: "list your runs, newest first",
-    options: [["--all", "list all runs, as --json does (default: the newest 50, and all active ones)"]],
-    load: async () => (await import("../commands/runs/list.ts")).list,
-  },
-  {
-    usage: "show [run]",
-    about:
-      "show a run: state, workers, loss, money, timeline, result; or a sweep's trials (default: the newest run)",
-    summary: "show a run's state, metrics and cost",
-    options: [
-      ["--metric <name>", "draw this metric, or rank a sweep by it; can be repeated", REPEATABLE_OPTION],
-      ["--csv", "print all trials of a sweep as CSV for a spreadsheet"],
-      ["--payments", "read each payment, even if the RPC needs many requests for that"],
-    ],
-    load: async () => (await import("../commands/runs/show.ts")).show,
-  },
+  ...historyCommands,
   {
     usage: "logs [run]",
     about: "print the log of a run or a sweep (default: the newest run)",
@@ -193,19 +177,7 @@ export const runCommands: readonly CommandDefinition[] = [
     more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",
     load: async () => (await import("../commands/runs/attach.ts")).attach,
   },
-  {
-    usage: "fetch [run]",
-    about: "download the result of a run and check it (default: the newest)",
-    summary: "download a run's result or checkpoint",
-    options: [
-      resultFolderOption,
-      ["--checkpoint", "download the newest checkpoint instead"],
-      ["--previous", "download the checkpoint before the newest one instead"],
-      ["--earlier", "download what was saved before a restart, a move or --resume instead"],
-      ["--newer", "download the files that no restart takes instead, such as half of a save"],
-    ],
-    load: async () => (await import("../commands/runs/fetch.ts")).fetch,
-  },
+  fetchCommand,
   {
     usage: "verify [path]",
     about:
@@ -259,13 +231,7 @@ export const runCommands: readonly CommandDefinition[] = [
     more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one, or at the next free one if the old lease had to end to pay for the move. The task's budget, rate and choice of providers hold.",
     load: async () => (await import("../commands/runs/move.ts")).move,
   },
-  {
-    usage: "cp <from> <to>",
-    about: "copy files into or out of a running task: dekuper cp RUN:model.pt .",
-    summary: "copy files into or out of a run",
-    options: [["--worker <number>", "which worker, from 0 (default: 0)"]],
-    load: async () => (await import("../commands/runs/ssh.ts")).copy,
-  },
+  copyCommand,
   {
     usage: "forward <run> <port>",
     about: "open a port of a running task on this machine: a notebook, TensorBoard, an API",
