@@ -35,6 +35,7 @@ const (
 	queryGPUIDs           = "gpus"
 	queryLook             = "look"
 	queryStacks           = "stacks"
+	queryInventory        = "inventory"
 )
 
 // Queries that may walk through millions of files get a longer timeout than the others.
@@ -141,6 +142,8 @@ func (f *first) answer(c command) {
 		answer = f.progress.Look(taskProcesses(f.root.Agent()), f.pauses.generation(), !isUnconfined())
 	case queryStacks:
 		answer = hang.Stacks(taskProcesses(f.root.Agent()))
+	case queryInventory:
+		answer = f.takeInventory(c.Env)
 	case queryClean:
 		answer = f.clean()
 	case queryKillAll:

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"time"
 
 	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/hang"
@@ -50,6 +51,7 @@ type first struct {
 	shm        incidents.SharedMemory
 	baseline   *cleanup.Baseline
 	progress   hang.Watch
+	startedAt  time.Time
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
@@ -69,7 +71,7 @@ func Run(root paths.Root) (int, error) {
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
 	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
 	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
-	f.baseline = baselineOf(root)
+	f.startedAt, f.baseline = time.Now(), baselineOf(root)
 	go f.shm.Watch(root.SharedMemory())
 	f.direct = sync.OnceValues(func() (*intercept.Starter, error) { return intercept.New(intercept.WaitForLeases()...) })
 	f.redirect = sync.OnceValues(func() (*intercept.Starter, error) {

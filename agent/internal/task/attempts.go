@@ -14,6 +14,7 @@ import (
 
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/incidents"
+	"dekuper.io/agent/internal/inventory"
 	"dekuper.io/agent/internal/net/proxy"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/protocol"
@@ -254,6 +255,10 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		if told == evicted {
 			exitCode = cmp.Or(exitCode, exitTerm) // An evicted command has not succeeded, even if it exits with 0.
 		}
+		var installed *inventory.Inventory
+		if told != evicted && told != Peer { // A restart must not wait for it.
+			installed = a.container.Inventory(order.Order)
+		}
 		a.OnEnd()
 		if told == DiskFull {
 			a.container.ClearCaches() // The machine gets its space back before the files are copied.
@@ -261,7 +266,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.change(func(state *State) {
 			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
-			state.WasInterrupted, state.AwaitsInputs = wasInterrupted, awaitsInputs
+			state.WasInterrupted, state.AwaitsInputs, state.Inventory = wasInterrupted, awaitsInputs, installed
 			state.Incidents = slices.Concat(memoryKills(kills), notRun, causes, leftovers)
 		})
 		if len(order.Workers) > 1 {

@@ -6,6 +6,7 @@ import (
 
 	"dekuper.io/agent/internal/hang"
 	"dekuper.io/agent/internal/incidents"
+	"dekuper.io/agent/internal/inventory"
 	"dekuper.io/agent/internal/userland/stats"
 )
 
@@ -23,6 +24,8 @@ type State struct {
 	LogBytes  int64  `json:"logBytes"`
 	// Incidents are set once the attempt has ended.
 	Incidents incidents.List `json:"incidents,omitempty"`
+	// Inventory is set once the attempt has ended.
+	Inventory *inventory.Inventory `json:"inventory,omitempty"`
 	// ExtendedSeconds is the time by which the attempt's time limit was moved.
 	ExtendedSeconds int `json:"extendedSeconds,omitempty"`
 	// Bytes to and from the Internet.

@@ -13,6 +13,7 @@ import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { newerThanThis } from "../wire/version-errors.ts";
 import { incidentsSchema } from "./incidents.ts";
+import { inventorySchema } from "./inventory.ts";
 import { MAX_INDEX_CHUNKS, MAX_TREE_ENTRIES } from "./limits.ts";
 import { parseLongJson } from "./long-json.ts";
 import { pathProblem } from "./path.ts";
@@ -155,6 +156,7 @@ const bundleSchema = z.object({
         tree: hex32.optional(),
         log: z.array(hex32).max(MAX_LOG_CHUNKS).optional(),
         incidents: incidentsSchema.optional(),
+        inventory: inventorySchema.optional().catch(undefined),
       }),
     )
     .max(MAX_WORKERS),

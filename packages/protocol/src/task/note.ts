@@ -10,6 +10,13 @@ export const MAX_NOTE_BYTES = 11_000;
 /** A run note as nodes store it, encrypted with a key that they never receive. */
 export const encryptedNoteSchema = z.base64().max(15_000);
 
+const gitStateSchema = z.object({
+  commit: z.string().regex(/^[0-9a-f]{40,64}$/),
+  branch: z.string().optional(),
+  changes: z.array(z.object({ path: z.string(), kind: z.enum(["modified", "added", "deleted"]) })),
+  changeCount: count(2 ** 32),
+});
+
 /**
  * Run metadata that a client stores with each lease, so that the account's other machines can read it: the run's settings,
  * without secrets, and which runs it continues. The task spec cannot carry this, because nodes delete the spec along with
@@ -17,6 +24,7 @@ export const encryptedNoteSchema = z.base64().max(15_000);
  */
 export const runNoteSchema = z.object({
   image: z.string(),
+  imageDigest: z.string().optional(),
   command: z.string(),
   setup: z.string().optional(),
   /** The environment variables as name and value. Values that may be secret are replaced by null. */
@@ -26,6 +34,14 @@ export const runNoteSchema = z.object({
   workers: count(MAX_WORKERS),
   resources: resourcesSchema,
   network: z.array(z.string()).optional(),
+  /** The command line that launched the run, without the values of `--env`. */
+  launchedWith: z.string().optional(),
+  /** The commit of the project, and the first of the `changeCount` uploaded or deleted files that differed from it. */
+  git: gitStateSchema.optional(),
+  /** The uploaded files. The same files have the same digest in every run. */
+  uploads: z.object({ digest: hex32.optional(), files: count(2 ** 32), bytes: count(2 ** 53 - 1) }).optional(),
+  /** The inputs from elsewhere. Each address ends in the version that the run got. */
+  downloads: z.array(z.object({ from: z.string(), to: z.string().optional() })).optional(),
   trial: z
     .object({
       sweepId: z.string(),
