@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"time"
 
 	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/hang"
