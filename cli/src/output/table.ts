@@ -1,22 +1,44 @@
+/**
+ * Prints tables and lists of fields. On a terminal, a table always fits the width, and no word is cut or broken, so that ids,
+ * names and amounts can be copied. A pipe gets every column, and one line for each row.
+ */
+
 import type { Terminal } from "./terminal.ts";
-import { displayWidth, padEnd, padStart, wrapLine, wrapText } from "./width.ts";
+import { displayWidth, padEnd, padStart, wrapText } from "./width.ts";
 
 export type Field = readonly [name: string, value: string | undefined];
 
 export interface Column {
   readonly title: string;
-  /** True to right-align the column, as for numbers. */
+  /** True to right-align the column, as for numbers. Its cells are never wrapped. */
   readonly right?: boolean;
-  /** Makes the column optional. If the terminal is too narrow, the columns with the highest number are hidden first. */
+  /** Makes the column optional. If the terminal is too narrow, the highest numbers are hidden first, unless with `--verbose`. */
   readonly spare?: number;
-  /** True to word-wrap the column when the terminal is too narrow. Applies only to the last column. */
+  /** True for prose, which is word-wrapped before any column is hidden. */
   readonly wraps?: boolean;
 }
 
-/** The narrowest width to which text is word-wrapped. With less space, the terminal breaks the lines itself. */
+/** The narrowest width to which prose is word-wrapped while there is another way to make room. */
 export const MIN_WRAP_WIDTH = 24;
+/** Columns get no narrower than this. If there are too many of them, the last ones are printed below each row. */
+const MIN_COLUMN_WIDTH = 12;
+const GAP = "  ";
 
-/** Prints rows under titles, each column as wide as its widest cell. */
+interface Cell {
+  readonly text: string;
+  readonly width: number;
+  /** The width of its longest word, or of the whole cell if it must not be wrapped. */
+  readonly minWidth: number;
+}
+
+interface MeasuredColumn extends Column {
+  readonly cells: readonly Cell[];
+}
+
+/** Says how wide a column may be. */
+type Limit = (column: Column) => number;
+
+/** Prints rows under titles, each column as wide as its widest cell if there is room. */
 export function printTable(
   out: Terminal,
   columns: readonly Column[],
@@ -25,51 +47,94 @@ export function printTable(
   for (const line of formatTable(out, columns, rows)) out.line(line);
 }
 
-/** Returns the lines that `printTable` prints. */
+/** Returns the lines that `printTable` prints. The first has the titles. */
 export function formatTable(
   out: Terminal,
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
 ): string[] {
-  const widths = columns.map(({ title }, at) =>
-    Math.max(displayWidth(title), ...rows.map((row) => displayWidth(row[at] ?? ""))),
-  );
-  const shown = selectVisibleColumns(columns, widths, out.columns);
-  const lineOf = (cells: readonly string[]) =>
-    columns
-      .map(({ right }, at) => (right ? padStart : padEnd)(cells[at] ?? "", widths[at] ?? 0))
-      .filter((_, at) => shown.has(at))
-      .join("  ")
+  const room = out.columns || Number.POSITIVE_INFINITY;
+  const all = columns.map((column, at) => ({
+    ...column,
+    cells: rows.map((row) => measure(row[at] ?? "", column)),
+  }));
+  const shown = out.isVerbose ? all : withoutSpares(all, room);
+  const { placed, limit } = fit(shown, room);
+  const widths = placed.map((column) => widthOf(column, limit));
+  const lineOf = (texts: readonly (string | undefined)[]): string =>
+    placed
+      .map(({ right }, at) => (right ? padStart : padEnd)(texts[at] ?? "", widths[at] ?? 0))
+      .join(GAP)
       .trimEnd();
-  const last = columns.length - 1;
-  const indent = [...shown].filter((at) => at !== last).reduce((sum, at) => sum + (widths[at] ?? 0) + 2, 0);
-  const room = (out.columns ?? Number.POSITIVE_INFINITY) - indent;
-  const body = rows.flatMap((row) => {
-    if (columns[last]?.wraps !== true || room < MIN_WRAP_WIDTH) return lineOf(row);
-    const [first = "", ...rest] = wrapLine(row[last] ?? "", room);
-    return [lineOf([...row.slice(0, last), first]), ...rest.map((line) => " ".repeat(indent) + line)];
+  const body = rows.flatMap((_, row) => {
+    const [above, below, stacks]: [string[], string[], string[][]] = [[], [], []];
+    for (const [at, { title, cells }] of shown.entries()) {
+      const { text, minWidth } = cells[row] as Cell;
+      const width = widths[at];
+      const isInside = width !== undefined && minWidth <= width;
+      stacks.push(isInside ? wrapText(text, width) : []);
+      // As in `df`, a long name gets a line of its own. Any other cell follows its row, after its title.
+      if (isInside || text === "") continue;
+      if (at === 0) above.push(...wrapText(text, room));
+      else below.push(...wrapText(`${GAP}${title && `${out.dim(title)} `}${text}`, room));
+    }
+    const height = Math.max(1, ...stacks.map(({ length }) => length));
+    const lines = Array.from({ length: height }, (_, line) => lineOf(stacks.map((stack) => stack[line])));
+    return [...above, ...lines.filter((line) => line !== "" || above.length === 0), ...below];
   });
-  return [out.dim(lineOf(columns.map(({ title }) => title))), ...body];
+  return [out.dim(lineOf(placed.map(({ title }) => title))), ...body];
 }
 
-/** Returns the indexes of the columns to show, dropping optional columns until the table fits the terminal. */
-function selectVisibleColumns(
-  columns: readonly Column[],
-  widths: readonly number[],
-  room: number | undefined,
-): ReadonlySet<number> {
-  const shown = new Set(columns.keys());
-  const spare = [...shown]
-    .filter((at) => columns[at]?.spare !== undefined)
-    .sort((one, other) => (columns[other]?.spare ?? 0) - (columns[one]?.spare ?? 0));
-  const width = () => [...shown].reduce((sum, at) => sum + (widths[at] ?? 0) + 2, -2);
-  if (columns.at(-1)?.wraps === true) return shown;
-  while (room !== undefined && width() > room) {
-    const next = spare.shift();
-    if (next === undefined) break;
-    shown.delete(next);
+function measure(text: string, { right }: Column): Cell {
+  const widest = (parts: string[]): number =>
+    parts.reduce((most, part) => Math.max(most, displayWidth(part)), 0);
+  const width = widest(text.split("\n"));
+  const indent = /^ */.exec(text)?.[0].length ?? 0;
+  return { text, width, minWidth: right ? width : Math.min(width, indent + widest(text.split(/[ \n]/))) };
+}
+
+/** A cell that cannot be wrapped to the limit is printed outside the column, and so does not widen it. */
+function widthOf(column: MeasuredColumn, limit: Limit): number {
+  const most = column.right ? Number.POSITIVE_INFINITY : limit(column);
+  return column.cells.reduce(
+    (widest, { width, minWidth }) => (minWidth > most ? widest : Math.max(widest, Math.min(width, most))),
+    displayWidth(column.title),
+  );
+}
+
+const fits = (columns: readonly MeasuredColumn[], limit: Limit, room: number): boolean =>
+  columns.reduce((sum, column) => sum + GAP.length + widthOf(column, limit), -GAP.length) <= room;
+
+const onlyProse =
+  (width: number): Limit =>
+  ({ wraps }) =>
+    wraps ? width : Number.POSITIVE_INFINITY;
+
+/** Hides as few optional columns as possible. A cell that is too long even without them gets its own line, and costs none. */
+function withoutSpares(columns: readonly MeasuredColumn[], room: number): readonly MeasuredColumn[] {
+  const spares = columns
+    .filter(({ spare }) => spare !== undefined)
+    .sort((one, other) => (other.spare ?? 0) - (one.spare ?? 0));
+  const without = (count: number) => columns.filter((column) => !spares.slice(0, count).includes(column));
+  for (const limit of [onlyProse(MIN_WRAP_WIDTH), () => MIN_WRAP_WIDTH])
+    for (let count = 0; count <= spares.length; count++)
+      if (fits(without(count), limit, room)) return without(count);
+  return without(spares.length);
+}
+
+/** Finds the most generous limit at which the columns fit. It narrows prose first, then all columns, and then leaves some out. */
+function fit(
+  columns: readonly MeasuredColumn[],
+  room: number,
+): { readonly placed: readonly MeasuredColumn[]; readonly limit: Limit } {
+  const limits: Limit[] = [() => room];
+  if (Number.isFinite(room)) {
+    for (let width = room; width >= MIN_WRAP_WIDTH; width--) limits.push(onlyProse(width));
+    for (let width = room; width >= MIN_COLUMN_WIDTH; width--) limits.push(() => width);
   }
-  return shown;
+  const limit = limits.find((one) => fits(columns, one, room));
+  if (limit === undefined && columns.length > 1) return fit(columns.slice(0, -1), room);
+  return { placed: columns, limit: limit ?? (() => room) };
 }
 
 /**

@@ -32,17 +32,25 @@ const SHOWN_FAILURES = 5;
 const MIN_VALUE_WIDTH = 9;
 const STATE_COLOURS = { succeeded: "green", failed: "red", running: "cyan" } as const;
 
-/** Makes a user's text one line of at most `width` characters. Commands differ at both ends, so the middle goes. */
+/** Makes a user's text one line of at most `width` columns. Commands differ at both ends, so the middle goes. */
 export function abbreviate(text: string, width: number): string {
-  const marks = [...text.replace(/\p{Cc}/gu, "?")];
-  if (marks.length <= width) return marks.join("");
+  const line = text.replace(/\p{Cc}/gu, "?");
+  if (displayWidth(line) <= width) return line;
+  const marks = [...line];
+  const take = (from: string[], room: number): string[] => {
+    let used = 0;
+    return from.slice(0, room).filter((mark) => {
+      used += displayWidth(mark);
+      return used <= room;
+    });
+  };
   const head = Math.floor((width - 1) / 2);
-  return [...marks.slice(0, head), "…", ...marks.slice(head + 1 - width)].join("");
+  return [...take(marks, head), "…", ...take(marks.toReversed(), width - 1 - head).reverse()].join("");
 }
 
 interface Cells<Row> extends Column {
   readonly cell: (row: Row) => string;
-  /** True for swept values, which are abbreviated if the terminal is too narrow. */
+  /** True for swept values, which are abbreviated if the terminal is too narrow, unless with `--verbose`. */
   readonly shrinks?: boolean;
 }
 
@@ -52,7 +60,8 @@ function printCells<Row>(out: Terminal, columns: readonly Cells<Row>[], rows: re
   const totalAt = (limit: number): number =>
     widths.reduce((sum, width, at) => sum + 2 + (columns[at]?.shrinks ? Math.min(width, limit) : width), -2);
   let limit = Math.max(...widths);
-  while (limit > MIN_VALUE_WIDTH && totalAt(limit) > (out.columns ?? Number.POSITIVE_INFINITY)) limit--;
+  const room = (!out.isVerbose && out.columns) || Number.POSITIVE_INFINITY;
+  while (limit > MIN_VALUE_WIDTH && totalAt(limit) > room) limit--;
   const fitted = texts.map((column, at) =>
     columns[at]?.shrinks ? column.map((text) => abbreviate(text, limit)) : column,
   );
