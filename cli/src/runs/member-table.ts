@@ -1,6 +1,7 @@
 /** Shows the members of a task with roles. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
+import { gpusOfRun } from "@dekuper/client/internal/offers";
 import { formatProviderNames } from "@dekuper/client/internal/runs";
 import type { Token } from "@dekuper/protocol";
 import { formatMoney } from "../output/format.ts";
@@ -39,7 +40,7 @@ export function printMembers(out: Terminal, group: RunGroup, token: Token): void
       memberNameOf(run),
       run.end?.kind === "cancelled" ? "not used" : formatRunState(out, run),
       run.local?.launched ? formatProviderNames(run.local.launched) : "-",
-      run.local?.launched?.leases[0]?.gpu ?? "-",
+      gpusOfRun(run.local?.launched?.leases ?? []) ?? "-",
       formatMoney(cost, token),
     ]),
   );

@@ -1,6 +1,7 @@
 /** Formats a run for `dekuper list`, `dekuper show` and `dekuper account statement`. */
 import type { RunOverview } from "@dekuper/client";
 import { describeConditionAge, endRuleOf, publicCondition } from "@dekuper/client/internal/runs";
+import { describeState } from "@dekuper/client/internal/states";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -41,17 +42,14 @@ export function formatRunState(
   run: Pick<RunOverview, "phase" | "state" | "end" | "queue">,
   kind = run.end?.kind,
 ): string {
-  if (run.phase === "warm") return out.paint("cyan", "kept");
-  if (run.queue && kind === undefined) return out.paint("yellow", `${run.phase} (#${run.queue.position})`);
-  if (run.phase !== "ended") return out.paint(run.phase === "running" ? "cyan" : "yellow", run.phase);
-  if (kind === undefined || kind === "unknown") {
-    if (run.state === "completed") return "ended";
-    return run.state === "left"
-      ? out.paint("red", "no result")
-      : out.paint("yellow", run.state === "waiting" ? "not ordered" : "stopped");
-  }
-  const { label, isFailure } = endRuleOf(kind);
-  return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
+  const { phase, state, queue } = run;
+  const word = describeState(run, kind);
+  if (phase === "warm") return out.paint("cyan", word);
+  if (queue && kind === undefined) return out.paint("yellow", `${word} (#${queue.position})`);
+  if (phase !== "ended") return out.paint(phase === "running" ? "cyan" : "yellow", word);
+  if (kind === undefined || kind === "unknown")
+    return state === "completed" ? word : out.paint(state === "left" ? "red" : "yellow", word);
+  return out.paint(endRuleOf(kind).isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", word);
 }
 
 /** Returns how long a run has run at the Unix time `now`. Its lease is longer if it was kept, or billed for the minimum. */

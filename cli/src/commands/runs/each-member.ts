@@ -1,6 +1,7 @@
 /** Applies a command for one run to the members of a group, and joins the results. */
 
 import type { RunGroup, RunOverview } from "@dekuper/client";
+import { describeState } from "@dekuper/client/internal/states";
 import { describeTrial } from "@dekuper/client/internal/tasks";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
@@ -86,7 +87,7 @@ export async function forEachMember(
     json: { name: group.name, trials: joined.json, skipped: skipped.map(({ name }) => name) },
     print: (out) => {
       joined.print(out);
-      for (const [state, same] of Map.groupBy(skipped, ({ end, phase }) => end?.label ?? phase))
+      for (const [state, same] of Map.groupBy(skipped, (run) => describeState(run)))
         out.paragraph(`\nSkipped (${state}): ${same.map(({ name }) => name).join(", ")}`);
       out.next(`dekuper show ${groupName(group)}`);
     },

@@ -98,7 +98,7 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
         waitingSweepOf(run) ? undefined : rentedGpusOf(session, run),
         run.phase === "running" ? reader.alerts() : [],
       ]);
-      return { ...run, gpu: rented?.gpu, alerts };
+      return { ...run, gpu: rented?.total, alerts };
     });
     const unfetched = await session.dekuper.findUnfetched(listed, context.signal);
     return { runs: await Promise.all(runs), unfetched, token: session.token };

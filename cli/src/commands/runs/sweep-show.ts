@@ -1,4 +1,5 @@
 import type { RunGroup, RunOverview } from "@dekuper/client";
+import { describePhase } from "@dekuper/client/internal/states";
 import {
   describeResult,
   isJobList,
@@ -51,7 +52,7 @@ async function readTrials(
         : new Map();
     const state = trialStateOf(phase, endKind);
     const place = queue && state === "waiting" ? ` (#${queue.position})` : "";
-    const result = state === "running" ? phase : describeResult(state, endKind) + place;
+    const result = state === "running" ? describePhase(phase) : describeResult(state, endKind) + place;
     const code = parseTrialCode(local?.trial?.code).version;
     trials[at] = { run, name, values, cost, code, figures, endKind, state, result, folder: local?.folder };
   });

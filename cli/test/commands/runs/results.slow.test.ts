@@ -86,7 +86,7 @@ describe("a result", () => {
   it("is named by `list` and `status` until the machine that launched it has fetched it", async () => {
     await endUnsupervised("orphan");
     const named = /not been downloaded: orphan \((0x\w+)\), kept until .*dekuper fetch \1/;
-    assert.match(await text("list"), /orphan 0x\w+ done /);
+    assert.match(await text("list"), /orphan 0x\w+ succeeded /);
     for (const command of ["list", "status"]) assert.match(await text(command), named);
 
     const [other, third] = [market.user.otherMachine(), market.user.otherMachine()];
@@ -107,7 +107,7 @@ describe("a result", () => {
   });
 
   for (const command of ["list", "attach"])
-    it(`that came too late for its supervisor makes its run done at the next \`${command}\``, async () => {
+    it(`that came too late for its supervisor makes its run a success at the next \`${command}\``, async () => {
       const name = `late-${command}`;
       await endUnsupervised(name);
       const { burnerKey } = JSON.parse(await read("network.json"));

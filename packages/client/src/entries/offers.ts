@@ -1,6 +1,6 @@
 export type { FoundOffers } from "../lease/order/find.ts";
 export { affordableSeconds, priceAt, totalRateOf } from "../lease/order/limits.ts";
-export { gpuLabelOf, gpusOfOffers, lookUpGpus } from "../lease/order/offered-gpus.ts";
+export { gpuLabelOf, gpusOfOffers, gpusOfRun, lookUpGpus } from "../lease/order/offered-gpus.ts";
 export { describePassedOver } from "../lease/order/ranking.ts";
 export type { StartProgress } from "../lease/order/start-options.ts";
 export { budgetAfter } from "../model/budget.ts";

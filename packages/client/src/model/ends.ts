@@ -18,7 +18,7 @@ import type {
 export interface EndRule {
   /** True if the work is unfinished and the user did not ask to stop it. */
   readonly isFailure: boolean;
-  /** A label of one or two words, for run lists. */
+  /** One or two words, for `end.label` in JSON. Text uses `describeEndKind`. */
   readonly label: string;
   /** The full message. It may contain the placeholder `{exitCode}`. */
   readonly words?: string;
@@ -196,6 +196,10 @@ export const END_RULES: Readonly<Record<EndKind, EndRule>> = RULES;
 
 /** Returns the rule for a stored kind, or the `unknown` rule for a kind that only a newer release knows. */
 export const endRuleOf = (kind: string): EndRule => getOwnEntry(END_RULES, kind) ?? END_RULES.unknown;
+
+/** Names an ending in a word or two, such as `succeeded` or `out of memory`. */
+export const describeEndKind = (kind: string): string =>
+  kind === "succeeded" ? kind : endRuleOf(kind).label;
 
 export const isPreemption = (kind: EndKind | undefined): boolean =>
   kind === "preempted" || kind === "preempted-unsaved";

@@ -2,7 +2,7 @@
 
 import { type Token, toCsv } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { endRuleOf } from "../model/ends.ts";
+import { describeEndKind, endRuleOf } from "../model/ends.ts";
 import type { Ranking, TrialMetrics } from "./ranking.ts";
 import { describeTrial, formatCount } from "./trials.ts";
 
@@ -21,9 +21,7 @@ export function trialStateOf(phase: string, endKind: string | undefined): TrialS
 
 /** Says in a word or two what has become of a trial, such as `out of memory`. */
 export const describeResult = (state: TrialState, endKind: string | undefined): string =>
-  endKind === undefined || endKind === "unknown" || endKind === "succeeded"
-    ? state
-    : endRuleOf(endKind).label;
+  endKind === undefined || endKind === "unknown" ? state : describeEndKind(endKind);
 
 export function tallyOf(states: readonly TrialState[]): TrialTally {
   const tally: TrialTally = {};

@@ -56,3 +56,12 @@ export async function lookUpGpus(
 /** Describes each worker's GPUs in a run that uses, or may use, any of these offers. */
 export const gpusOfOffers = (offers: readonly Pick<FoundOffer, "gpu">[]): string | undefined =>
   [...new Set(offers.flatMap(({ gpu }) => gpu ?? []))].join(" or ") || undefined;
+
+/** Counts the GPUs of all of a run's workers, as in `4x H100 80GB + 2x L40S 48GB`. Each lease stores those of one worker. */
+export function gpusOfRun(leases: readonly Pick<FoundOffer, "gpu" | "workers">[]): string | undefined {
+  const kinds = [...Map.groupBy(leases, ({ gpu }) => gpu)].flatMap(([gpu, alike]) => {
+    const workers = alike.reduce((sum, lease) => sum + lease.workers, 0);
+    return gpu?.replace(/^\d+/, (each) => `${Number(each) * workers}`) ?? [];
+  });
+  return kinds.join(" + ") || undefined;
+}
