@@ -5,6 +5,7 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { SelectField } from "../../ui/field.tsx";
+import { formatTime } from "../../ui/format-time.ts";
 import { ConsoleError } from "./finding.tsx";
 import { useOwnerCommand } from "./use-console.ts";
 import { nameOf } from "./use-owned-nodes.ts";
@@ -23,6 +24,9 @@ const DEADLINES = {
   "in 30 minutes": 1_800,
   now: 0,
 };
+
+/** The choice that keeps the deadline of a drain that has one. */
+const CURRENT_DEADLINE = "current";
 
 /** Starts a drain, changes its deadline, or ends it. */
 export function DrainButtons(props: DrainProps) {
@@ -57,27 +61,31 @@ export function DrainButtons(props: DrainProps) {
   );
 }
 
-function DrainForm({ access, node, onDone }: DrainProps & { onDone: () => void }) {
-  const [seconds, setSeconds] = useState("");
+function DrainForm({ access, node, status, onDone }: DrainProps & { onDone: () => void }) {
+  const current = status.drain?.by;
+  const [choice, setChoice] = useState(current === undefined ? "" : CURRENT_DEADLINE);
   const draining = useOwnerCommand(access, node.address, onDone);
-  const drain = (): void =>
-    draining.mutate({
-      action: "drain",
-      by: seconds === "" ? undefined : Math.floor(Date.now() / 1000) + Number(seconds),
-    });
+  const deadline = (): number | undefined => {
+    if (choice === CURRENT_DEADLINE) return current;
+    return choice === "" ? undefined : Math.floor(Date.now() / 1000) + Number(choice);
+  };
+  const drain = (): void => draining.mutate({ action: "drain", by: deadline() });
   return (
     <div className="stack">
       <p>The node takes no orders and no extensions until you resume it.</p>
       <SelectField
         label="Running leases"
         hint={
-          seconds === ""
+          choice === ""
             ? undefined
             : "Consumers get notice, and their runs move elsewhere. Saving can take longer than the deadline."
         }
-        value={seconds}
-        onChange={({ target }) => setSeconds(target.value)}
+        value={choice}
+        onChange={({ target }) => setChoice(target.value)}
       >
+        {current !== undefined && (
+          <option value={CURRENT_DEADLINE}>{`Save and end on ${formatTime(current)}`}</option>
+        )}
         <option value="">Run to their end</option>
         {Object.entries(DEADLINES).map(([when, value]) => (
           <option key={when} value={value}>{`Save and end ${when}`}</option>

@@ -109,13 +109,13 @@ it("the provider's console", async (t) => {
     await button(page, "Change prices").click();
     await field(page, "H100").fill("3,250");
     await button(page, "Sign and apply").click();
-    await shows("Enter a price such as 2.50.");
+    await shows(/expected an amount without a comma/);
   });
   await look("prices");
 
   await t.test("changes a price, and the next plan shows it", async () => {
     await field(page, "H100").fill("3.25");
-    await field(page, "vCPU").fill("0.05");
+    await field(page, "vCPU").fill("0,05");
     await button(page, "Sign and apply").click();
     await shows(/were set in the console/);
     assert.equal((await user.json("plan", task)).ratePerHour, "6550000");
@@ -136,6 +136,16 @@ it("the provider's console", async (t) => {
     assert.match(await onNode("status"), /drained for maintenance/);
   });
   await look("draining", true);
+
+  await t.test("keeps that deadline when its form is signed unchanged", async () => {
+    const deadline = () => page.getByText(/^Current leases save and end on/).innerText();
+    const before = await deadline();
+    await button(page, "Set deadline").click();
+    await button(page, "Sign and drain").click();
+    await page.getByRole("dialog").waitFor({ state: "hidden" });
+    assert.match(await onNode("drain"), /will\s+save\s+and\s+end/);
+    assert.equal(await deadline(), before);
+  });
 
   await t.test("resumes, returns to the configured prices, and exports what the owner was paid", async () => {
     await button(page, "Resume").click();

@@ -22,7 +22,7 @@ import {
 import { walletClientOf } from "../../../packages/client/src/chain/network-client.ts";
 import { type OwnerConsole, openOwnerConsole } from "../../../packages/client/src/transport/owner-console.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
-import { readDrain } from "../../src/offers/availability/drain.ts";
+import { readDrain, writeDrain } from "../../src/offers/availability/drain.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startOracle, until } from "./running-oracle.ts";
@@ -114,7 +114,10 @@ it("an owner's console", async (t) => {
     });
     const untilHeard = (health: string) =>
       until(`it is ${health}`, () => links.presence().get(node)?.heartbeat.health === health);
-    await access.send(node, { action: "drain", by: now() });
+    const by = now();
+    writeDrain(daemon.stateDir(), { by: by + 3_600, endsControllers: true });
+    await access.send(node, { action: "drain", by });
+    assert.deepEqual(readDrain(daemon.stateDir()), { by, endsControllers: true });
     await untilHeard("draining");
     await until("the run is over", () => consumer.isOver(node, taskId));
     await access.send(node, { action: "resume" });

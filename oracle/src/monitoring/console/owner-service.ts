@@ -24,7 +24,7 @@ import { type Address, type Hex, hashTypedData, toHex } from "viem";
 import type { Clock } from "../../base/clock.ts";
 import type { OracleLog } from "../../base/log.ts";
 import { parseRates } from "../../config/load.ts";
-import { writeDrain } from "../../offers/availability/drain.ts";
+import { readDrain, writeDrain } from "../../offers/availability/drain.ts";
 import type { Health } from "../../offers/availability/health.ts";
 import type { ConfigWatcher } from "../../offers/config-watcher.ts";
 import type { Caller } from "../../peers/peer.ts";
@@ -103,7 +103,11 @@ export class OwnerService {
     if (command.action === "set-prices") watcher.setConsolePrices(this.validated(command.rates));
     else if (command.action === "reset-prices") watcher.setConsolePrices(undefined);
     else {
-      const drain = command.action === "drain" ? { by: command.by } : undefined;
+      // The console sets only the deadline. What `dekuper node drain` has added to it stays.
+      const drain =
+        command.action === "drain"
+          ? { ...(command.by !== undefined && readDrain(watcher.current.stateDir)), by: command.by }
+          : undefined;
       writeDrain(watcher.current.stateDir, drain);
       health.drain = drain;
     }
