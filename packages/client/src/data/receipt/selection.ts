@@ -5,7 +5,7 @@
  * file but the receipt is either compared or listed as unchecked.
  */
 
-import { baseNameOf, parentsOf } from "@dekuper/project/files";
+import { baseNameOf, folderOf, parentsOf } from "@dekuper/project/files";
 import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
@@ -17,9 +17,15 @@ import { zipEntries } from "./zip.ts";
 /** What the client writes beside `output/`, which no provider signs. docs/reference/receipts.md lists it. */
 const SIDE_FILE = /^(receipt\.json|\.gitignore|log|logs\/worker-\d+\.log|earlier-logs\/\d+\/worker-\d+)$/;
 const SIDE_FOLDER = /^(private|snapshot|earlier-\d+|\.dekuper)\//;
+/** What Finder and Explorer leave in folders that they show or copy. `._NAME` holds the attributes of NAME. */
+const DESKTOP_FILE = /(^|\/)(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini)$/i;
+/** The folder in which a ZIP archive from macOS keeps those attributes. */
+const MACOS_FOLDER = "__MACOSX/";
 const MAX_RECEIPT_BYTES = 2 ** 31 - 1;
 
 const hasContent = (entry: LocalEntry): entry is LocalFile => "read" in entry;
+
+export const isDesktopFile = (path: string): boolean => DESKTOP_FILE.test(path);
 
 export const isSideEntry = (entry: LocalEntry): boolean =>
   SIDE_FOLDER.test(entry.path) || (hasContent(entry) && SIDE_FILE.test(entry.path));
@@ -75,12 +81,21 @@ export async function selectArchive(
   archive: LocalFile,
   given?: Receipt,
 ): Promise<{ readonly receipt: Receipt; readonly selection: FileSelection }> {
-  const { name, entries } = unwrap(await zipEntries(archive));
+  const { name, entries, beside } = unwrap(await zipEntries(archive));
   const own = given === undefined ? entries.find(({ path }) => path === RECEIPT_PATH) : undefined;
   const receipt =
     own && hasContent(own) && own.size <= MAX_RECEIPT_BYTES
       ? decodeReceipt(await own.read(0, own.size))
       : given;
+  const nested = entries.find(
+    ({ path }) => baseNameOf(path) === RECEIPT_PATH && !path.startsWith(`${WHOLE_OUTPUT}/`),
+  )?.path;
+  if (receipt === undefined && nested !== undefined && own === undefined)
+    throw new DekuperError(
+      "PATH_INVALID",
+      printable(`${archive.path} has other files or folders around the result.`),
+      { hint: printable(`Unpack it, and verify the folder ${folderOf(nested)}.`) },
+    );
   if (receipt === undefined)
     throw new DekuperError(
       "RECEIPT_MISSING",
@@ -89,20 +104,29 @@ export async function selectArchive(
         hint: msg`Logs, checkpoints and unfinished runs have none.${onCommandLine(" If it came separately, name it with `--receipt FILE`.")}`,
       },
     );
-  return {
+  const selection = selectFolder(
     receipt,
-    selection: selectFolder(
-      receipt,
-      name,
-      entries.filter((entry) => entry !== own),
-    ),
-  };
+    name,
+    entries.filter((entry) => entry !== own),
+  );
+  return { receipt, selection: { ...selection, unchecked: [...(selection.unchecked ?? []), ...beside] } };
 }
 
-/** Removes the folder around all entries, which `zip -r result.zip result` adds. */
-function unwrap(entries: readonly LocalEntry[]): { name: string; entries: readonly LocalEntry[] } {
-  const [name = ""] = parentsOf(entries[0]?.path ?? "");
-  return entries.every(({ path }) => path.startsWith(`${name}/`))
-    ? { name, entries: entries.map((entry) => ({ ...entry, path: entry.path.slice(name.length + 1) })) }
-    : { name: "", entries };
+/**
+ * Removes the folder around all entries, which `zip -r result.zip result` adds. `beside` names what a desktop has put outside
+ * of the result.
+ */
+function unwrap(all: readonly LocalEntry[]): { name: string; entries: LocalEntry[]; beside: string[] } {
+  const isAttributes = ({ path }: LocalEntry): boolean =>
+    path.startsWith(MACOS_FOLDER) && isDesktopFile(path);
+  const own = all.filter(({ path }) => !isDesktopFile(path));
+  const [first = ""] = parentsOf(own[0]?.path ?? "");
+  const name = own.every(({ path }) => path.startsWith(`${first}/`)) ? first : "";
+  const prefix = name && `${name}/`;
+  const isInside = (entry: LocalEntry): boolean => entry.path.startsWith(prefix) && !isAttributes(entry);
+  return {
+    name,
+    entries: all.filter(isInside).map((entry) => ({ ...entry, path: entry.path.slice(prefix.length) })),
+    beside: all.filter((entry) => !isInside(entry)).map(({ path }) => path),
+  };
 }

@@ -5,6 +5,7 @@ import { type Address, isAddressEqual } from "viem";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
 import { outputFolderOf } from "./receipt.ts";
+import { isDesktopFile } from "./selection.ts";
 import type { ChainRecord, Verification, VerifiedResult } from "./verify.ts";
 
 /** How many files are named for each kind of finding. Unsigned files are all named. */
@@ -49,9 +50,11 @@ export function verdictOf(found: Verification, expected: Expectations = {}): Ver
     ...listed(found.missing, "missing file", (path) => `${path} is missing.`),
   ];
   const warnings = listed(found.absentSymlinks, "absent symlink", (path) => `The symlink ${path} is absent.`);
-  // An added file changes what a model's folder loads as much as an edited one does. A note beside the output does not.
+  // An added file changes what a model's folder loads as much as an edited one does. A note beside the output does not,
+  // and neither does what a desktop leaves behind.
   for (const path of found.unsigned) {
-    const mayBeExtra = isFolder && verified.length > 0 && !path.startsWith(`${folder}/`);
+    const mayBeExtra =
+      isFolder && verified.length > 0 && (!path.startsWith(`${folder}/`) || isDesktopFile(path));
     (mayBeExtra ? warnings : problems).push(`${printable(path)} is not in the receipt.`);
   }
   if (found.omitted > 0)

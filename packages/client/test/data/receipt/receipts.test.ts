@@ -481,6 +481,32 @@ with zipfile.ZipFile("../r.zip", "w") as z:
     }
   });
 
+  it("passes with what macOS adds, and names it", async () => {
+    const { folder, write, verify, strictProblems } = await aResult(siteWith({ a: "one" }));
+    const after =
+      "for name in ['__MACOSX/result/output/._a'] + ['.DS_Store'] * bool(prefix): z.writestr(name, 'x')";
+    for (const before of ["prefix = 'result/'", ""]) {
+      pack(folder, { before, after });
+      assert.deepEqual(await strictProblems("../r.zip"), [], before);
+      assert.match(describeUnchecked(await verify("../r.zip")).join(), /__MACOSX\/result\/output\/\._a/);
+    }
+    write("output/.DS_Store", "output/._a");
+    pack(folder, {});
+    for (const path of [".", "../r.zip"])
+      assert.partialDeepStrictEqual(await verify(path), {
+        isVerified: true,
+        warnings: unlisted(["output/.DS_Store", "output/._a"]),
+      });
+  });
+
+  it("says which folder to verify if other files lie beside it", async () => {
+    const { folder, verify } = await aResult(siteWith({ a: "one" }));
+    for (const name of ["README.txt", "__MACOSX/model.pt"]) {
+      pack(folder, { before: "prefix = 'result/'", after: `z.writestr('${name}', 'x')` });
+      await assert.rejects(verify("../r.zip"), { code: "PATH_INVALID", hint: /verify the folder result\./ });
+    }
+  });
+
   it("names changed and added files", async () => {
     const { folder, write, strictProblems } = await aResult(siteWith({ a: "one" }));
     write("output/a", "a");
