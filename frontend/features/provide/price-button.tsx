@@ -6,7 +6,7 @@ import { type FormEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { tryParseAmount } from "../account/amount.ts";
+import { describeInvalidAmount } from "../account/amount.ts";
 import type { GpuModel } from "../gpus/models.ts";
 import { ConsoleError } from "./finding.tsx";
 import { parsePriceDraft, priceDraftOf } from "./prices.ts";
@@ -48,8 +48,8 @@ function PriceForm({ access, node, status, models, token, onDone }: PriceProps &
     else sending.mutate({ action: "set-prices", rates });
   };
   const fieldOf = (value: string, isOptional = false) => {
-    const isValid = tryParseAmount(value, token) !== undefined || (isOptional && value.trim() === "");
-    const error = showsErrors && !isValid ? "Enter a price such as 2.50." : undefined;
+    const isUnset = isOptional && value.trim() === "";
+    const error = showsErrors && !isUnset ? describeInvalidAmount(value, token) : undefined;
     return { value, error, inputMode: "decimal", suffix: `${token.symbol} an hour` } as const;
   };
   const compare = (name: string): string | undefined => {

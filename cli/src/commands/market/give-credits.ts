@@ -1,11 +1,14 @@
 import { requireReceiver, type SentPayment } from "@dekuper/client/internal/account";
 import type { Market } from "@dekuper/client/internal/market";
-import { DekuperError, lacksCoin, parseAmount } from "@dekuper/protocol";
-import { type Address, parseEther } from "viem";
+import { coinSymbol, DekuperError, lacksCoin, parseAmount } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { parseFlagValue } from "../../base/arguments.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import { formatAmount, formatCoin } from "../../output/format.ts";
 import { printAlreadyPaid } from "../account/already-paid.ts";
+
+const COIN_DECIMALS = 18;
 
 export interface IssueOptions {
   readonly coin: string;
@@ -26,7 +29,9 @@ interface Gift extends IssueOptions {
 
 export async function giveCredits(context: CommandContext, gift: Gift): Promise<CommandResult> {
   const { market, founder: account, to, name = to, exclusively } = gift;
-  const coin = parseEther(gift.coin);
+  const coin = parseFlagValue("--coin", () =>
+    parseAmount(gift.coin, { symbol: coinSymbol(market.network), decimals: COIN_DECIMALS }),
+  );
   requireReceiver(market.network, to);
   const { token, issuer } = await market.inspect();
   const amount = parseAmount(gift.amount, token);

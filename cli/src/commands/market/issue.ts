@@ -5,21 +5,16 @@ import type { Handler } from "../../context/handler.ts";
 import { labHandlerLoader } from "../plugins.ts";
 import { giveCredits, type IssueOptions } from "./give-credits.ts";
 
-const NUMBER = /^\d+(\.\d{1,18})?$/;
+const NUMBER = /^[\d.,]+$/;
 
 /** `dekuper market issue AMOUNT NAME|ADDRESS`: issues credits straight into an account's balance. Requires the founder's key. */
 export const issue: Handler<IssueOptions> = async (context, args, options) => {
   const [amount = "", subject = ""] = args;
-  if (!NUMBER.test(options.coin))
-    throw new DekuperError(
-      "USAGE",
-      `--coin: got ${JSON.stringify(options.coin)}, expected an amount such as 0.01.`,
-    );
   if (NUMBER.test(subject) && /^([a-z]|0x)/i.test(amount))
     throw new DekuperError("USAGE", "The amount comes first.", {
       hint: `Run \`dekuper market issue ${subject} ${shellQuote(amount)}\`.`,
     });
-  if (options.monthly && Number(options.coin) > 0)
+  if (options.monthly && /[^0.,]/.test(options.coin))
     throw new DekuperError("USAGE", "--monthly takes no --coin, because a lab refills gas by itself.");
   if (options.monthly || (await usesLabKey(context, subject)))
     return (await labHandlerLoader("market issue")())(context, args, options as never);

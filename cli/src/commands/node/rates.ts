@@ -1,17 +1,18 @@
 import type { OracleConfig } from "@dekuper/node";
-import { DekuperError, parseAmount, TOKEN_DECIMALS } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, parseAmount, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 
 /** Parses an hourly price in tokens, such as `2.00`, into base units. `flag` is the option to name in errors. */
 export function readRate(text: string, flag: string): bigint {
   try {
     return parseAmount(text, { symbol: "", decimals: TOKEN_DECIMALS });
-  } catch {
-    throw new DekuperError(
-      "UNIT_INVALID",
-      `${flag}: got ${JSON.stringify(text)}, expected a price such as 2.00.`,
-      { details: { got: text } },
-    );
+  } catch (error) {
+    if (!isDekuperError(error)) throw error;
+    // Only a number's own fault is named, because a node's settings do not know the token's symbol.
+    const expected = /^\d+[.,]\d+$/.test(text) ? error.details.expected : "a price such as 2.00";
+    throw new DekuperError("UNIT_INVALID", `${flag}: got ${JSON.stringify(text)}, expected ${expected}.`, {
+      details: { got: text },
+    });
   }
 }
 

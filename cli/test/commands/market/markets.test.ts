@@ -171,7 +171,7 @@ describe("dekuper market", () => {
     const { deployer } = fixture.market;
     await joinWith({ deployment: (await deployMarket(fixture.market.rpcUrl, "Credits")).deployment });
     const { address } = (await run(["account", "--json"])).json<{ address: string }>();
-    const issue = ["market", "issue", "12.5", address, "--coin", "0.5", "--yes"];
+    const issue = ["market", "issue", "12,5", address, "--coin", ",5", "--yes"];
     assert.match((await run(issue, await fixture.market.account())).stderr, /is not the founder/);
     const mistyped = "0x8715024D00fDbE842cEB6C975036883B0eE5337f";
     assert.match((await run(issue.with(3, mistyped), deployer)).stderr, /wrong checksum/);

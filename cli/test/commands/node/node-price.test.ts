@@ -51,6 +51,7 @@ describe("dekuper node price", () => {
     assert.deepEqual([isChanged, rates], [false, { gpuHour: "2.5", vCpuHour: "0.05" }]);
     const { error } = (await price("--cpu-rate", "cheap", "--json")).json<{ error: { message: string } }>();
     assert.equal(error.message, '--cpu-rate: got "cheap", expected a price such as 2.00.');
+    assert.match((await price("--gpu-rate", "3,250")).stderr, /--gpu-rate: .*without a comma/);
   });
 
   it("gives a model a price of its own, which other changes keep", async () => {

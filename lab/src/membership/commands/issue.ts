@@ -24,7 +24,7 @@ export const issue: Handler<IssueOptions> = async (
     throw new DekuperError("NOT_ALLOWED", `${entry.name} is no longer in the lab.`, {
       hint: `Invite the ${entry.kind} again, or give its address: ${to}.`,
     });
-  if (entry === undefined && Number(amount) > 0)
+  if (entry === undefined && /[1-9]/.test(amount))
     context.out.warn(
       `${to} is not a member. To run, even the founder joins by invitation: \`dekuper market invite --name NAME\`.`,
     );

@@ -19,7 +19,7 @@ const DURATION_TERM_PATTERN =
 const SLURM_DURATION_PATTERN = /^(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/;
 /** Matches an amount of money: an optional `$`, the number, and an optional currency symbol. */
 export const AMOUNT =
-  /^(\$)?\s*(\d+(?:,\d\d?)?|(?:\d*|\d{1,3}(?:,\d{3})+)\.\d+)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
+  /^(\$)?\s*(\d+(?:,\d\d?)?|0?,\d+|(?:\d*|\d{1,3}(?:,\d{3})+)\.\d+)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
 /** A number without a unit that is at least this large must be bytes. */
 const MIN_UNITLESS_BYTES = 1e8;
 /** Maximum length of a quantity, in characters. */
@@ -87,7 +87,7 @@ export function parseProviders(text: string | number): { fewest: number; most?: 
 
 /**
  * Parses `40 USDC` or `40.25` into the token's base units. A symbol, if given, must match the token. `$40` is accepted for
- * dollar tokens. So are `.5`, `12,5` and `1,234.50`, but not `1,234`, which means 1.234 in many countries.
+ * dollar tokens. So are `.5`, `12,5`, `0,125` and `1,234.50`, but not `1,234`, which means 1.234 in many countries.
  */
 export function parseAmount(text: string | number, token: { symbol: string; decimals: number }): bigint {
   const [, sign, number, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];

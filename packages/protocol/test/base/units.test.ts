@@ -40,8 +40,8 @@ describe("units", () => {
     for (const text of ["40.25 usdc", "$40.25", "40.25 USD", "40.25$", " 40.25 "])
       assert.equal(parseAmount(text, usdc), 40_250_000n);
     assert.deepEqual(
-      [".5", "12,5", "1,234.50"].map((text) => parseAmount(text, usdc)),
-      [500_000n, 12_500_000n, 1_234_500_000n],
+      [".5", ",5", "0,125", "12,5", "1,234.50"].map((text) => parseAmount(text, usdc)),
+      [500_000n, 500_000n, 125_000n, 12_500_000n, 1_234_500_000n],
     );
   });
 
