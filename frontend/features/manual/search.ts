@@ -24,6 +24,9 @@ const EXCERPT_LEAD = 60;
 const INLINE_TAG = /^(a|code|strong|em|del)$/;
 /** Words that a question has, but that say nothing about its subject. */
 const STOP_WORDS = new Set("a an and are can do does how i in is it my of on the to what".split(" "));
+/** The reference has a short section for each command, which would outrank the guides on any word of its name. */
+const LOOKUP_PAGE = /^\/docs\/reference\//;
+const LOOKUP_WEIGHT = 0.5;
 const WORD = /[\p{L}\p{N}]+/gu;
 
 /** Like `textOf`, with spaces between cells, items and paragraphs. */
@@ -57,6 +60,7 @@ export function searchOf(passages: readonly Passage[]): (query: string) => Searc
     processTerm: (term) => !STOP_WORDS.has(term.toLowerCase()) && term.toLowerCase(),
     searchOptions: {
       boost: { heading: 3, page: 2 },
+      boostDocument: (id: string) => (LOOKUP_PAGE.test(id) ? LOOKUP_WEIGHT : 1),
       prefix: (term) => term.length > 2,
       fuzzy: (term) => term.length > 4 && 0.2,
     },

@@ -49,6 +49,13 @@ describe("the manual in the app", () => {
     assert.deepEqual([search("qqqzzz"), search(".*(")], [[], []]);
   });
 
+  it("ranks a guide above a command that shares a word with it, unless the command is named", () => {
+    const search = searchOf(articles.flatMap(passagesOf));
+    assert.match(search("resume")[0]?.id ?? "", /^\/docs\/start\/resume/);
+    assert.equal(search("dekuper node resume")[0]?.id, "/docs/reference/cli#dekuper-node-resume");
+    assert.ok(search("excel").some(({ id }) => id === "/docs/guides/tune#data"));
+  });
+
   it("has the commands with which Provide prepares a single machine", () => {
     const page = articles.find(({ route }) => route === "/docs/providers/one-box");
     assert.equal(textOf(findElements(page?.content ?? [], /^pre$/).slice(0, 1)), SINGLE_MACHINE_SETUP);

@@ -230,7 +230,9 @@ describe("the explorer's search", () => {
       deepEqual(await find(text), [`task ${taskId}`]);
     for (const text of [node.address.toLowerCase(), node.address.slice(0, 12), "fjord"])
       deepEqual(await find(text), [`node ${node.address}`]);
-    deepEqual(await find(payer.address), [`account ${payer.address}`]);
+    for (const { address } of [payer, owner])
+      for (const text of [address, `${address.slice(0, 6)}…${address.slice(-4)}`])
+        deepEqual(await find(text), [`account ${address}`]);
     for (const text of ["", "0x", "0xzz", "llama-lora", randomDigest(), randomDigest().slice(0, -1)])
       await rejects(find(text), { code: "NOT_FOUND" });
   });

@@ -18,7 +18,7 @@ const ABBREVIATION = /^(0x[0-9a-f]{4,})(?:(?:…|\.\.\.)([0-9a-f]*))?$/;
 
 /**
  * Finds what a person has typed or pasted: a task's id or transaction, an address, part of a node's name, or the abbreviated
- * id of a node or a recent task. Throws `NOT_FOUND` if nothing matches.
+ * id of a node, its owner, a recent task or its payer. Throws `NOT_FOUND` if nothing matches.
  */
 export async function searchMarket(
   market: Market,
@@ -44,15 +44,23 @@ async function findMatches(market: Market, text: string, signal?: AbortSignal): 
       .map(nodeMatch);
   const [, start, end = ""] = ABBREVIATION.exec(text) ?? [];
   if (start === undefined) return [];
-  const isMatch = (id: Hex): boolean => id.startsWith(start) && id.endsWith(end);
+  const isMatch = (id: Hex): boolean => id.toLowerCase().startsWith(start) && id.toLowerCase().endsWith(end);
   const [nodes = [], activity] = await Promise.all([
     market.registeredNodes?.(),
     readActivity(market, { signal }),
   ]);
-  return [
+  const matches = [
     ...nodes.filter(isMatch).map((node): SearchMatch => ({ kind: "node", id: getAddress(node) })),
     ...activity.value.taskIds.filter(isMatch).map(taskMatch),
   ];
+  if (matches.length > 0) return matches;
+  // Accounts come last, because finding the payers takes a read of each task.
+  const [tasks, owned] = await Promise.all([
+    readTaskSummaries(market, activity.value.taskIds),
+    market.allNodes(),
+  ]);
+  const accounts = new Set([...tasks.map(({ consumer }) => consumer), ...owned.map(({ owner }) => owner)]);
+  return [...accounts].filter(isMatch).map((id) => ({ kind: "account", id }));
 }
 
 const taskMatch = (id: Hex): SearchMatch => ({ kind: "task", id });
