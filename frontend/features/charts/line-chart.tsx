@@ -15,6 +15,8 @@ export interface ChartProps {
   readonly smoothing?: number;
   readonly isLog?: boolean;
   readonly marks?: readonly number[];
+  /** The step whose value the caption shows until the user points at another. Defaults to the last. */
+  readonly headlineStep?: number | undefined;
   readonly children?: ReactNode;
 }
 
@@ -26,6 +28,7 @@ export function LineChart({
   smoothing = 0,
   isLog = false,
   marks = [],
+  headlineStep,
   children,
 }: ChartProps) {
   const drawn = useMemo(
@@ -38,7 +41,11 @@ export function LineChart({
     (one.points.at(-1)?.step ?? 0) > (longest.points.at(-1)?.step ?? 0) ? one : longest,
   );
   const cursor = points[chosen ?? -1]?.step;
-  const x = cursor ?? pointed ?? points.at(-1)?.step ?? 0;
+  const headline = Math.max(
+    0,
+    points.findLastIndex(({ step }) => step <= (headlineStep ?? step)),
+  );
+  const x = cursor ?? pointed ?? points[headline]?.step ?? 0;
   const values = series.map((one) =>
     formatMetricValue((one.points.findLast(({ step }) => step <= x) ?? one.points[0])?.value ?? 0),
   );
@@ -59,7 +66,7 @@ export function LineChart({
           className="visually-hidden"
           min={0}
           max={points.length - 1}
-          value={chosen ?? points.length - 1}
+          value={chosen ?? headline}
           aria-label={`${name}, by ${unit}`}
           aria-valuetext={`${values.join(", ")} ${place}`}
           onChange={({ target }) => choose(Number(target.value))}

@@ -29,10 +29,10 @@ export function RerunActions(props: RunSectionProps & { words: RunHeadline }) {
   const remedy = useRemedy(props, hasFailed);
   const cure = remedy && buttonFor(remedy);
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
-  const hasSaved =
-    files.length > 0 ||
-    (view.leftOut?.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES ||
-    [status, ...(sites ?? [])].some((site) => site?.checkpoint);
+  const hasCheckpoint = [status, ...(sites ?? [])].some((site) => site?.checkpoint);
+  const hasFiles = files.length > 0 || (view.leftOut?.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES;
+  // The files of a success are its result, not work that is left to finish.
+  const hasSaved = hasCheckpoint || (hasFiles && view.end?.kind !== "succeeded");
   const button = (label: string, change: Parameters<typeof again>[0], isFirst = false) => (
     <Button variant={isFirst ? "primary" : "secondary"} disabled={isBusy} onClick={() => again(change)}>
       {label}

@@ -67,6 +67,7 @@ export function Findings({ report }: { report: RecipeReport }) {
               name={`Validation ${validation?.metric}`}
               series={[{ points }]}
               marks={[deliveredStep]}
+              headlineStep={report.deliveredStep}
             />
           )}
           {confusions.length > 0 && (

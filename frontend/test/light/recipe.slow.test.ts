@@ -163,7 +163,8 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     const [majority = 100, before = 100, head = 0, tuned = 0] = scores.map(Number.parseFloat);
     assert.ok(Math.min(head, tuned) > Math.max(majority, before) + 20);
     await model.getByText(/a linear head on the frozen model.* scored best on 10 validation rows/).waitFor();
-    await model.getByRole("slider", { name: "Validation accuracy, by step" }).waitFor({ state: "attached" });
+    const curve = model.getByRole("slider", { name: "Validation accuracy, by step" });
+    assert.match((await curve.getAttribute("aria-valuetext")) ?? "", / at step 0$/);
     assert.match(await model.innerText(), /The model improved.*pipeline\("text-classification"/s);
     const sample = await model
       .getByRole("table", { name: "Sample answers" })

@@ -72,6 +72,14 @@ it("the app shows a run as done when its provider answers again after the end", 
     await page.getByText(/^The provider deletes the files on .*M\.$/).waitFor();
     assert.equal(await daysKept(page), 1);
   });
+
+  await t.test("a success can be resumed only if it has a checkpoint", async () => {
+    await button(page, "Resume").waitFor();
+    await orderRun(page, url, { name: "plain", script: "echo report > /output/report" });
+    assert.equal(await endOfRun(page), "Done");
+    await button(page, /^Download the result/).waitFor();
+    assert.equal(await button(page, "Resume").count(), 0);
+  });
 });
 
 async function daysKept(page: Page): Promise<number> {
