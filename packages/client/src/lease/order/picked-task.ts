@@ -8,6 +8,7 @@ import type { RunStore } from "../../model/run.ts";
 import { parseEnvFiles } from "../../task/env/env-files.ts";
 import { variablesOf } from "../../task/env/task-variables.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
+import { OwnKeyGuard } from "../../task/own-key.ts";
 import { layOutPicked, notPickedError } from "../../task/picked-inputs.ts";
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
 import { hubSource } from "../../task/sources/hub.ts";
@@ -15,6 +16,7 @@ import { pinInputs } from "../../task/sources/pin.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
+import type { Signer } from "../../transport/signer.ts";
 import { readLabFolders } from "./lab-folders.ts";
 import { resolveImageAtNodes } from "./resolve-image.ts";
 
@@ -30,7 +32,10 @@ export function loginsOf({ login, inputs = [], output, checkpoints }: TaskFile):
   return Object.entries(needs).flatMap(([name, isNeeded]) => (isNeeded ? [name] : []));
 }
 
-/** The browser's equivalent of `loadTask`. Throws `USAGE` if the task needs local credentials: see `loginsOf`. */
+/**
+ * The browser's equivalent of `loadTask`. Throws `USAGE` if the task needs local credentials: see `loginsOf`.
+ * Throws `NOT_ALLOWED` if it contains the user's spending key.
+ */
 export async function loadPickedTask(from: {
   readonly file: TaskFile;
   /** The files in the task file's folder. */
@@ -40,6 +45,8 @@ export async function loadPickedTask(from: {
   readonly market: Market;
   readonly links: PeerConnections;
   readonly key: SpendingKey;
+  /** @internal */
+  readonly otherKeys?: readonly Signer[] | undefined;
   readonly runs?: Pick<RunStore, "all"> | undefined;
   /** Default: the task's name. */
   readonly project?: string | undefined;
@@ -61,6 +68,8 @@ export async function loadPickedTask(from: {
   };
   const envFiles = await parseEnvFiles(file, textOf, env);
   const whole = { ...file, env: variablesOf(file, env, envFiles) };
+  const guard = new OwnKeyGuard([key, ...(from.otherKeys ?? []).map((other) => other.key)]);
+  guard.checkTask(whole);
   const [image, token, { remoteInputs, remoteBytes, runInputs }] = await Promise.all([
     resolveImageAtNodes(from),
     market.token(),
@@ -68,6 +77,7 @@ export async function loadPickedTask(from: {
   ]);
   const elsewhere = [...remoteInputs, ...runInputs.inputs].map(({ to }) => to);
   const { warnings, ...inputs } = await layOutPicked(whole, files, elsewhere);
+  await guard.checkFiles(inputs.files);
   const { network } = market;
   const task = await prepareTask({
     file,

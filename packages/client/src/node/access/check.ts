@@ -6,6 +6,7 @@ import type { Network, SourceFile, TaskFile, TaskWarning } from "@dekuper/protoc
 import { isWithin } from "@dekuper/protocol/host";
 import type { SpendingKey } from "../../model/keys.ts";
 import { NOT_ISOLATED } from "../../task/light-market.ts";
+import { OwnKeyGuard } from "../../task/own-key.ts";
 import type { EarlierRuns } from "../../task/sources/run-inputs.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { trustOf } from "../../transport/trust-gate.ts";
@@ -15,8 +16,8 @@ import { rootOf } from "../repository.ts";
 import { sourceFileFromDisk } from "../source-file.ts";
 import { AccessGate, type AccessOptions } from "./gate.ts";
 import { addressRequest, type LocalFacts, listAccess } from "./list.ts";
-import { OwnKeyGuard } from "./own-key.ts";
 import { groupAccessOf, listAccessOfSeats } from "./roles.ts";
+import { storedSecrets } from "./stored-keys.ts";
 
 /** Lets the trials of a sweep share one reading of the endorsements. */
 const VERDICT_MAX_AGE_MS = 10_000;
@@ -55,7 +56,10 @@ export async function checkAccess(task: LoadingTask): Promise<CheckedAccess> {
   const options: AccessOptions = { confirmAccess, ...task.access };
   const { typed = {}, records } = options;
   const env = task.env ?? process.env;
-  const guard = new OwnKeyGuard([task.key, ...(runs?.otherKeys ?? []).map(({ key }) => key)], env);
+  const guard = new OwnKeyGuard(
+    [task.key, ...(runs?.otherKeys ?? []).map(({ key }) => key)],
+    storedSecrets(env),
+  );
   guard.checkTask({ ...file, env: task.variables });
   const project = rootOf(dirname(resolve(path)));
   await guard.checkFiles(filesOf(walked, project));

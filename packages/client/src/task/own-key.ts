@@ -3,13 +3,10 @@
  * runs, so no approval covers it. Keys are recognised by their content, whatever the file or the variable is called.
  */
 
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { DekuperError, type SourceFile, type TaskFile } from "@dekuper/protocol";
-import { escapeControls } from "../../model/access.ts";
-import type { SpendingKey } from "../../model/keys.ts";
-import type { Env } from "../bucket/address.ts";
-import { configFolder } from "../state-folder.ts";
+import { DekuperError, msg, onCommandLine, type SourceFile, type TaskFile } from "@dekuper/protocol";
+import { bytesToHex } from "viem";
+import { escapeControls } from "../model/access.ts";
+import type { SpendingKey } from "../model/keys.ts";
 
 const KEY_BYTES = 32;
 /** Every format of a key file fits into this size, so all such files are searched. */
@@ -17,19 +14,25 @@ const MAX_KEY_FILE_BYTES = 1024;
 /** Larger files may quote a key, as settings and scripts do. The limits keep a data set from being read twice. */
 const QUOTING_FILES = { maxBytes: 256 * 1024, count: 4096, totalBytes: 16 * 2 ** 20 } as const;
 
+/** Gives each byte a character of its own. */
+const bytewise = (bytes: Uint8Array): string => new TextDecoder("latin1").decode(bytes);
+
 export class OwnKeyGuard {
   readonly #hex: RegExp;
   /** The keys as raw bytes and in base64. */
   readonly #literals: readonly string[];
   readonly #addresses: RegExp;
 
-  /** Guards `keys`, and those in the user's configuration folder, which may pay on another market. */
-  constructor(keys: readonly SpendingKey[], env: Env) {
+  /** `otherSecrets` are further keys, as bytes. */
+  constructor(keys: readonly SpendingKey[], otherSecrets: readonly Uint8Array[] = []) {
     const all = keys.flatMap((key) => [key, key.dataKey ?? []].flat());
-    const secrets = [...all.map((key) => Buffer.from(key.reveal())), ...storedSecrets(env)];
+    const secrets = [...all.map((key) => key.reveal()), ...otherSecrets];
     // A key file may be in UTF-16.
-    this.#hex = new RegExp(secrets.map((one) => [...one.toString("hex")].join("\\0?")).join("|"), "i");
-    this.#literals = secrets.flatMap((one) => [one.toString("latin1"), one.toString("base64").slice(0, 42)]);
+    this.#hex = new RegExp(secrets.map((one) => [...bytesToHex(one).slice(2)].join("\\0?")).join("|"), "i");
+    this.#literals = secrets.flatMap((one) => [
+      bytewise(one),
+      btoa(String.fromCharCode(...one)).slice(0, 42),
+    ]);
     this.#addresses = new RegExp(all.map(({ account }) => account.address.slice(2)).join("|"), "i");
   }
 
@@ -68,23 +71,10 @@ export class OwnKeyGuard {
 
 async function textOf(file: SourceFile): Promise<string> {
   try {
-    return Buffer.from(await file.read(0, file.size)).toString("latin1");
+    return bytewise(await file.read(0, file.size));
   } catch {
     return ""; // the upload reports a file that cannot be read
   }
-}
-
-function storedSecrets(env: Env): Buffer[] {
-  const folder = configFolder(env);
-  return globSync(["spending-key", "former-keys/0x*"], { cwd: folder }).flatMap((name) => {
-    try {
-      const text = readFileSync(join(folder, name), "latin1").replaceAll("\0", "");
-      const [, digits] = /^key:\s*0x([0-9a-f]{64})/im.exec(text) ?? [];
-      return digits === undefined ? [] : [Buffer.from(digits, "hex")];
-    } catch {
-      return []; // what cannot be read cannot be uploaded either
-    }
-  });
 }
 
 const ownKeyError = (holder: string, remedy: string): DekuperError =>
@@ -93,6 +83,6 @@ const ownKeyError = (holder: string, remedy: string): DekuperError =>
     `${escapeControls(holder)} contains your spending key, which is never uploaded.`,
     {
       details: { reason: "own-key" },
-      hint: `${remedy} If the task has to pay for runs, give it the key of an allowance: see \`dekuper allowance --help\`.`,
+      hint: msg`${remedy} If the task has to pay for runs, give it the key of an allowance${onCommandLine(": see `dekuper allowance --help`")}.`,
     },
   );
