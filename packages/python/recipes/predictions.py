@@ -120,7 +120,7 @@ def write_result() -> None:
             print("{" + ",".join(filter(None, (record[1:-1], added[1:-1]))) + "}", file=lines)
             if "isFiller" not in row:
                 counts.update(["predicted" if values else "skipped", *answer.get("flags", [])])
-            if values and "label" in row and "correct" in TABLE["csvColumns"]:
+            if values and "label" in row and "isTrained" not in row and "correct" in TABLE["csvColumns"]:
                 guesses.append(answer["prediction"])
                 truth.append(row["label"])
     report = {

@@ -3,7 +3,7 @@
  * a pod never parses the user's file, and trains on exactly what was checked. Memory use does not grow with a file's size.
  */
 import { hashOf } from "./hash.ts";
-import { copyOf } from "./hold-out.ts";
+import { copyOf, formatKeys, parseKeys } from "./hold-out.ts";
 import { LabelDoubts } from "./label-doubts.ts";
 import {
   combinedLabelsError,
@@ -94,9 +94,7 @@ function splitWarnings({
 /** Throws `DATA_INVALID` if the data cannot be read as rows at all. For other faults, ask `objectionTo`. */
 export async function checkData(source: DataSource, options: DataOptions = {}): Promise<CheckedData> {
   const { append, onProgress, signal, earlier } = options;
-  const splitter = new Splitter(
-    new Set(earlier?.trainedKeys?.split(" ").map((key) => Number.parseInt(key, 36))),
-  );
+  const splitter = new Splitter(parseKeys(earlier?.trainedKeys));
   const doubts = new LabelDoubts(earlier?.labels ?? []);
   const lengths = new LengthSample();
   const firstRows = { training: [] as Row[], others: [] as Row[] };
@@ -188,7 +186,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     distinctHeldOut: division.distinctHeldOut,
     input: facts.input,
     reading: { encoding, sheet, format, names: facts.names, isPositional: facts.isPositional },
-    trainedKeys: Array.from(division.trainedKeys, (key) => key.toString(36)).join(" "),
+    trainedKeys: formatKeys(division.trainedKeys),
   };
   await append?.("data/dataset.json", `${JSON.stringify(manifest, null, 2)}\n`);
   return {

@@ -33,6 +33,13 @@ export function keyOf(row: TextRow): number {
   );
 }
 
+/** Spells keys as `trainedKeys` in `dataset.json`. */
+export const formatKeys = (keys: Iterable<number>): string =>
+  Array.from(keys, (key) => key.toString(36)).join(" ");
+
+export const parseKeys = (text: string | undefined): Set<number> =>
+  new Set(text?.split(" ").map((key) => Number.parseInt(key, 36)));
+
 /** A tenth of the rows, but up to a fifth of a small file. */
 const testSizeFor = (rows: number): number =>
   Math.ceil(Math.min(Math.max(rows / 10, Math.min(rows / 5, 50)), MAX_TEST_ROWS));

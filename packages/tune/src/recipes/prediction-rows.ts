@@ -15,6 +15,7 @@ import {
 } from "../dataset/fields.ts";
 import { chunksOf } from "../dataset/formats/lines.ts";
 import { hashOf } from "../dataset/hash.ts";
+import { keyOf, parseKeys } from "../dataset/hold-out.ts";
 import { openInputs, type SeekableFile } from "../dataset/inputs.ts";
 import { foldLabel } from "../dataset/labels.ts";
 import { type BadRow, counted, dataError, describeBadRow, quoted, quotedList } from "../dataset/problems.ts";
@@ -52,7 +53,7 @@ export interface PredictionRows {
   readonly candidates: readonly Candidate[];
   /** All rows below the header, blank ones too. */
   readonly rows: number;
-  /** The rows that have a true label. */
+  /** The rows that are scored: they have a true label, and the model was not trained on them. */
   readonly labelled: number;
   /** The names of the new columns in the CSV file. */
   readonly added: readonly string[];
@@ -213,8 +214,16 @@ export async function writePredictionRows(
   const items = await openItems(source, tuned, options);
   const [unreadable, unusable] = [new RowList(), new RowList()];
   const [originals, labels] = [new Originals(), new TrueLabels(tuned.labels)];
-  let [rows, size, offset, digest] = [0, 0, 0, 0];
+  const trainedKeys = parseKeys(tuned.trainedKeys);
+  let [rows, size, offset, digest, trained] = [0, 0, 0, 0, 0];
   let example: ModelInput | undefined;
+
+  /** A model knows the labels of the inputs that it was trained on, so those would flatter its score. */
+  const truthOf = (label: string | undefined, key: () => number): object => {
+    if (!label || !trainedKeys.has(key())) return { label };
+    trained++;
+    return { label, isTrained: true };
+  };
 
   const workOf = async (item: Item): Promise<object> => {
     if (item.isFiller) return { isFiller: true };
@@ -227,13 +236,17 @@ export async function writePredictionRows(
     if ("input" in item) {
       const input = withSystemMessage(item.input, tuned.system);
       example ??= input;
-      return { input, label };
+      return { input, ...truthOf(label, () => keyOf(input)) };
     }
     const { image } = item;
     example ??= { text: typeof at === "string" ? at : `the image in row ${at}` };
     await append("data/images.bin", image);
     offset += image.length;
-    return { input: { offset: offset - image.length, size: image.length, hash: hashOf(image) }, label };
+    const hash = hashOf(image);
+    return {
+      input: { offset: offset - image.length, size: image.length, hash },
+      ...truthOf(label, () => hash),
+    };
   };
   const lineOf = (value: object): string => {
     const line = `${JSON.stringify(value)}\n`;
@@ -275,7 +288,7 @@ export async function writePredictionRows(
     ...{ format, sheet, sheets, candidates, encoding: items.text?.encoding },
     used: { ...used, label: isScored ? used.label : undefined },
     rows,
-    labelled: isScored ? labels.known + labels.unknown.count : 0,
+    labelled: isScored ? labels.known + labels.unknown.count - trained : 0,
     added: Object.values(added.csvColumns),
     example,
     size: size + offset,
@@ -289,6 +302,9 @@ export async function writePredictionRows(
         : isScored
           ? labels.unknown.describe("will count as wrong, for a label that the model lacks")
           : `${quoted(used.label ?? "")} has none of the model's labels, so the file is not scored.`,
+      isScored && trained > 0
+        ? `The score leaves out ${counted(trained, "row")} that the model was trained on.`
+        : [],
       binary.size > 0 ? `The result is text, so it leaves ${quotedList([...binary])} empty.` : [],
     ].flat(),
   };

@@ -32,6 +32,8 @@ export interface TunedRun {
   readonly reading?: Reading | undefined;
   /** A classifier's labels, or none if the result does not list them. */
   readonly labels: readonly string[];
+  /** The keys of the inputs that it was trained on, as `parseKeys` reads them. Older results do not have them. */
+  readonly trainedKeys?: string | undefined;
   readonly heldOut: readonly TextRow[];
   /** How many rows the training held out. An older result has only its samples of them. */
   readonly heldOutCount: number;
@@ -123,6 +125,7 @@ export function tunedRunOf(
     columns: roles.length > 0 ? Object.fromEntries(roles.map((role) => [role, stored[role]])) : undefined,
     reading: dataset?.reading ? readingIn(dataset.reading) : undefined,
     labels: textsIn(dataset?.labels),
+    trainedKeys: typeof dataset?.trainedKeys === "string" ? dataset.trainedKeys : undefined,
     heldOut: own.length > 0 ? own : sampleRows(kind, texts.get(RECIPE_RESULT.samples)),
     heldOutCount: report.rows.heldOut,
     system: commonSystemMessage(own),

@@ -176,6 +176,20 @@ describe("the result of a prediction", () => {
     await assert.rejects(stage(classifier, source, { columns: { label: "Truth" } }), /no column "Truth"/);
   });
 
+  it("is not scored on rows that the model was trained on, which still say whether they are correct", async () => {
+    const training = tickets().split("\n").slice(0, -1);
+    const tuned = await tunedOn(file("old.csv", `text,label\n${tickets()}`));
+    const trained = tuned.trainedKeys?.split(" ").length ?? 0;
+    const again = [...training.map((row) => row.toUpperCase()), "A new order,Billing"];
+    const { rows, predict } = await stage(tuned, file("new.csv", ["text,label", ...again].join("\n")));
+    const { records, report } = predict();
+    assert.ok(trained > 20);
+    assert.match(rows.warnings.join(), new RegExp(`leaves out ${trained} rows`));
+    const unseen = again.length - trained;
+    assert.deepEqual([rows.labelled, parsePredictReport(report)?.scores?.rows], [unseen, unseen]);
+    assert.ok(records.every(({ correct }) => typeof correct === "boolean"));
+  });
+
   it("continues after the last whole answer of an earlier attempt", async () => {
     const { folder, predict } = await stage(
       tunedWith("labelled-text"),
