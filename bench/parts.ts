@@ -26,7 +26,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   gas: async () => (await import("./gas.ts")).measureGas(),
   "chain/commands": async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
-  "chain/history": async ({ runs }) => (await import("./long-history.ts")).measureHistory(runs),
+  "chain/history": async ({ runs, rounds }) =>
+    (await import("./history/history.ts")).measureHistory(runs, rounds),
   "lab/chain": async ({ rounds }) => (await import("./lab-chain.ts")).measureLabChain(rounds),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureSpeed(rounds),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
