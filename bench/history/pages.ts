@@ -13,7 +13,7 @@ const PAGES: Readonly<Record<string, (page: Page) => Locator>> = {
   "/": (page) => main(page).getByText("H100"),
   "/submit": (page) => page.locator("button", { hasText: /^Run for/ }),
   "/runs": (page) => page.locator("article"),
-  "/runs/RUN": (page) => page.locator("h2", { hasText: /^Done$/ }),
+  "/runs/RUN": (page) => page.locator("h2", { hasText: /^Succeeded$/ }),
   "/account": (page) => main(page).locator("tbody tr"),
   "/accounts/ADDRESS": (page) => main(page).locator("tbody tr"),
 };

@@ -34,7 +34,7 @@ export async function labelNewFile(
   await button(page, PAY).click();
   await page.waitForURL(({ href }) => RUN_PAGE.test(href) && href !== tuneUrl);
   await page.getByRole("heading", { level: 1, name: /-predict/ }).waitFor();
-  assert.equal(await endOfRun(page), "Done", await page.locator("main").innerText());
+  assert.equal(await endOfRun(page), "Succeeded", await page.locator("main").innerText());
 
   await page.getByRole("heading", { name: `${rows.length} rows got a prediction.` }).waitFor();
   await page.getByText(new RegExp(`% accuracy and .* on ${rows.length} labelled rows`)).waitFor();

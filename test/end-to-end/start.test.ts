@@ -133,7 +133,7 @@ async function runInBrowser(url: string): Promise<void> {
   const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;
   await openDraft(page, new URL(url).origin, { script, resources: { gpu: "L40S" } });
   await runDraft(page, "Local test account");
-  assert.equal(await endOfRun(page), "Done");
+  assert.equal(await endOfRun(page), "Succeeded");
   await page.getByText("1 × L40S").waitFor();
   await page.getByText("0.2 at step 5").waitFor();
   await openTab(page, "Files");

@@ -60,7 +60,7 @@ it("dekuper start --light", async (t) => {
     await page.keyboard.press("Escape");
     await clickRun(page, "Local test account");
     await button(page, "Run anyway").click();
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
   });
 
   await t.test("exits when `dekuper down` removes its market", async () => {

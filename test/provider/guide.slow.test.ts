@@ -325,7 +325,7 @@ describe("a provider who installs and operates a node by the manual", { timeout:
     await page.goto(`${site.url}/submit#${new URLSearchParams({ "task.yaml": JSON.stringify(task) })}`);
     await runDraft(page, "Browser wallet");
     assert.equal((await page.reload())?.status(), 404);
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     await page.getByRole("log").getByText("GPU 0: NVIDIA H100").waitFor();
   });
 

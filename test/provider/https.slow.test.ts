@@ -50,7 +50,7 @@ async function runInPage(provider: string): Promise<string[]> {
   const script = "echo $((6 * 7)) begun; seq 1000000 > /output/numbers.txt";
   await orderRun(page, url, { script, wallet: "Browser wallet" });
   await page.getByRole("log").getByText("42 begun").waitFor();
-  assert.match(await endOfRun(page), /^Done/);
+  assert.match(await endOfRun(page), /^Succeeded/);
   assert.match(await page.getByRole("main").innerText(), new RegExp(provider));
   await openTab(page, "Files");
   const download = page.waitForEvent("download");

@@ -150,7 +150,7 @@ function sweepHeadline({ running, waiting, failed, stopped, ended }: TrialTally)
   if (failed) return { title: describeTally({ failed }), tone: "bad" } as const;
   return stopped || ended
     ? ({ title: "Ended", tone: "neutral" } as const)
-    : ({ title: "Done", tone: "good" } as const);
+    : ({ title: "Succeeded", tone: "good" } as const);
 }
 
 /** Summarizes a sweep or a task with roles in one row. `entry` holds the details of its best run, or of its lead. */

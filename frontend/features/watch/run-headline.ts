@@ -1,5 +1,6 @@
 import type { Phase, RunOverview } from "@dekuper/client";
 import { describeStop, endKindOf, endRuleOf } from "@dekuper/client/internal/runs";
+import { describeEndKind } from "@dekuper/client/internal/states";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import { type EndSummary, isInstalling, type RunView } from "./run-view.ts";
@@ -21,9 +22,9 @@ type HeadlineInput = Pick<RunOverview, "state" | "phase" | "end" | "local" | "su
 const FINISHED_PHASES: readonly Phase[] = ["delivering", "warm", "ended"];
 
 export function endHeadline({ kind, words }: EndSummary): RunHeadline {
-  const { label, isFailure } = endRuleOf(kind);
+  const { isFailure } = endRuleOf(kind);
   return {
-    title: label.replace(/^./, (first) => first.toUpperCase()),
+    title: describeEndKind(kind).replace(/^./, (first) => first.toUpperCase()),
     text: words || undefined,
     tone: isFailure ? "bad" : kind === "succeeded" ? "good" : kind === "lead-ended" ? "neutral" : "warning",
     isLive: false,

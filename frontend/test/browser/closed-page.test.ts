@@ -55,5 +55,5 @@ it("goes on with an order that was left ten minutes ago only after a click on it
   await later.goto(left);
   await later.getByText("This order was left unfinished. Nothing is paid.").waitFor();
   await button(later, "Order it for 0.05 dUSD an hour").click();
-  assert.equal(await endOfRun(later), "Done");
+  assert.equal(await endOfRun(later), "Succeeded");
 });

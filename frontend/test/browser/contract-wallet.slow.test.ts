@@ -136,7 +136,7 @@ describe("a contract wallet", () => {
     await button(page, "Move the balance").click();
     await page.getByRole("dialog").waitFor({ state: "hidden" });
     await button(page, RUN).click();
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     assert.deepEqual(await market.deployer.market.runs(oldKey.account.address), []);
   });
 

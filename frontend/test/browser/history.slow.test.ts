@@ -112,7 +112,7 @@ describe("a run in a browser that has only the key", () => {
     await using user = await browserWith(key);
     const { page } = user;
     await page.goto(`${url}/runs`);
-    await page.getByRole("article").filter({ hasText: "Done" }).getByRole("link").click();
+    await page.getByRole("article").filter({ hasText: "Succeeded" }).getByRole("link").click();
     assert.deepEqual(await endsOf(chart(page, "loss, by step"), 10), ["20.5 at step 0", "11.5 at step 9"]);
     await page.getByText("Began at another provider as").waitFor();
   });
@@ -135,7 +135,7 @@ describe("a run in a browser that has only the key", () => {
     await summary
       .getByRole("row")
       .nth(1)
-      .filter({ hasText: /LR=1.*Done.*1\.5/ })
+      .filter({ hasText: /LR=1.*Succeeded.*1\.5/ })
       .getByRole("link")
       .click();
     await page.getByRole("list", { name: "Origin" }).getByText("LR=1").waitFor();
@@ -179,14 +179,14 @@ describe("a run in a browser that has only the key", () => {
     await page.goto(`${url}/runs`);
     const row = page.getByRole("article", { name: "duo", exact: true });
     await row
-      .filter({ hasText: /3 members.*Done.*2\.5/ })
+      .filter({ hasText: /3 members.*Succeeded.*2\.5/ })
       .getByRole("link")
       .click();
     const members = page.getByRole("region", { name: "Members of duo" });
     await members
       .getByRole("row")
       .nth(1)
-      .filter({ hasText: /trainer.*A40.*Done/ })
+      .filter({ hasText: /trainer.*A40.*Succeeded/ })
       .waitFor();
     assert.deepEqual(await members.getByRole("link").allInnerTexts(), [
       "trainer",
@@ -215,7 +215,7 @@ describe("a run in a browser that has only the key", () => {
     await page.goto(`${url}/runs`);
     await page
       .getByRole("article", { name: "nightly" })
-      .filter({ hasText: /ci,.*Done/ })
+      .filter({ hasText: /ci,.*Succeeded/ })
       .getByRole("link")
       .click();
     await page.getByText("Ordered with the allowance ci").waitFor();
@@ -239,7 +239,7 @@ describe("a run that the browser has ordered", () => {
     node.report({ attempts: [{ attempt: 1, from: now - 240, pace }] });
     await page.getByText("step 4 of 10", { exact: true }).waitFor();
     await writeFile(`${signs}/own.end`, "");
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     const main = page.getByRole("main").locator("[data-variant=primary]").first();
     await main.getByText(/^Download the result/).waitFor();
     await openTab(page, "Files");

@@ -223,7 +223,7 @@ describe("paying", () => {
     const [, wei = ""] =
       new RegExp(`^ethereum:${address}@${chainId}\\?value=(\\d+)$`).exec(request) ?? assert.fail(request);
     await market.control.setBalance({ address, value: BigInt(wei) });
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
   });
 
   it("deposits a transfer once with two tabs open, and leaves what the key has withdrawn to itself", async (t) => {

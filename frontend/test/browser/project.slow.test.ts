@@ -86,7 +86,7 @@ it("a folder that the browser gives a handle for, from its drop until it is gone
     writeFiles(folder, { "model.py": 'NAME = "second model"' });
     await runDraft(page, WALLET);
     await logs(page, "second model");
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
   });
 
   await t.test("runs edited files at the second try, also from the run's own page", async () => {

@@ -92,7 +92,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     await page.getByRole("log").getByText("step 1").waitFor();
     await looksRight(page, "running");
     await letGo("training");
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
   });
 
   await t.test(
@@ -185,7 +185,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
   await t.test("lists all runs with their names and endings", async () => {
     await page.getByRole("link", { name: "My runs" }).click();
     for (const [name, ending] of [
-      ["four-windows", "Done"],
+      ["four-windows", "Succeeded"],
       ["missing-file", "Failed"],
       ["together", "Failed"],
       ["too-slow", "Stopped"],

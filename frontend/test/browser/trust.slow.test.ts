@@ -107,7 +107,7 @@ it("admits strangers to one run only, and asks each time before they get a secre
   await page.reload();
   await launch();
   await button(page, "Send the secrets").click();
-  assert.equal(await endOfRun(page), "Done");
+  assert.equal(await endOfRun(page), "Succeeded");
   await page.getByText("1 vCPU at Cheap").waitFor();
   await button(page, "Run again").click();
   await page.getByRole("dialog").getByText("endorsed by the founder").waitFor();

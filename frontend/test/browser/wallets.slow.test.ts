@@ -188,7 +188,7 @@ describe("play money", () => {
     const play = button(page.getByRole("dialog"), PLAY);
     await looksRight(page, "play-money", { inView: play });
     await play.dblclick();
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     assert.deepEqual(downloads, []);
 
     const other = await visit(t);

@@ -73,7 +73,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
       const { page, orders } = await untilOrderIsSent(own);
       const reloadedAt = performance.now();
       await page.reload();
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       own.diagnostic(`done ${Math.round(performance.now() - reloadedAt)} ms after the reload`);
       assert.equal((await orders()).length, 1);
       assert.equal(await page.evaluate(IS_LEAVING_QUESTIONED), false);

@@ -35,7 +35,7 @@ await visit(
     await addData(page, "banking77.csv", csv);
     await runDraft(page);
     page.setDefaultTimeout(TRAINING_TIMEOUT_MS);
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     await page.getByText(/ in total, at/).waitFor();
     const model = page.getByRole("region", { name: "Model" });
     const last = model.getByRole("table", { name: "Most confused labels" });

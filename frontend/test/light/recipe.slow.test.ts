@@ -80,7 +80,7 @@ it("a default run on the sample outlasts its first backup without a warning, lab
     await page.getByText(/the newest copy is on this machine, from step/).waitFor();
     await looksRight(page, "sample-running");
     await user.release(page.url().slice(-66));
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     await page
       .getByRole("region", { name: "Model" })
       .getByRole("figure", { name: "Accuracy", exact: true })
@@ -117,7 +117,7 @@ it("a default run on the sample outlasts its first backup without a warning, lab
     await addData(page, "more.csv", ["text,label", ...more].join("\n"));
     await button(page, RUN).click({ trial: true });
     await runDraft(page);
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     // A new head would guess.
     const accuracy = page.getByRole("figure", { name: "Accuracy", exact: true });
     assert.equal(await accuracy.locator("[data-stage=before] dd").innerText(), "100.0%");
@@ -151,7 +151,7 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
       .getByText(/The run has moved from/)
       .first()
       .waitFor();
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
 
     const model = page.getByRole("region", { name: "Model" });
     await model.getByText("86 rows trained on, 24 held out, 0 truncated, 1 skipped").waitFor();

@@ -42,7 +42,7 @@ it("the app shows a run as done when its provider answers again after the end", 
   await t.test("in a page that stays open", async () => {
     await endWhileCutOff("open");
     isCut = false;
-    await headline("Done");
+    await headline("Succeeded");
   });
 
   await t.test("after a reload, also in the list of runs", async () => {
@@ -51,11 +51,11 @@ it("the app shows a run as done when its provider answers again after the end", 
     await page.goto("about:blank");
     isCut = false;
     await page.goto(address);
-    await headline("Done");
+    await headline("Succeeded");
     await page.getByText(/Signature checked/).waitFor();
     assert.equal(await button(page, "Fix and run again").count(), 0);
     await page.goto(`${url}/runs`);
-    await page.getByRole("article").filter({ hasText: "reloaded" }).getByText("Done").waitFor();
+    await page.getByRole("article").filter({ hasText: "reloaded" }).getByText("Succeeded").waitFor();
     assert.doesNotMatch(await page.getByRole("main").innerText(), /No result/);
     await page.goto(address);
   });
@@ -76,7 +76,7 @@ it("the app shows a run as done when its provider answers again after the end", 
   await t.test("a success can be resumed only if it has a checkpoint", async () => {
     await button(page, "Resume").waitFor();
     await orderRun(page, url, { name: "plain", script: "echo report > /output/report" });
-    assert.equal(await endOfRun(page), "Done");
+    assert.equal(await endOfRun(page), "Succeeded");
     await button(page, /^Download the result/).waitFor();
     assert.equal(await button(page, "Resume").count(), 0);
   });

@@ -40,7 +40,7 @@ it("a sweep is ranked by the mean of its best values, and a fix pays only for it
     .nth(1)
     .filter({ hasText: /LR=1 SEED=1.*0\.11.*step 2.*0\.8.*v1/ })
     .waitFor();
-  await trials.filter({ hasText: /LR=2 SEED=2.*Done.*v2/ }).waitFor();
+  await trials.filter({ hasText: /LR=2 SEED=2.*Succeeded.*v2/ }).waitFor();
   await looksRight(page, "sweep-ranked");
   const table = await readFile(await download(page, "Download CSV"), "utf8");
   assert.match(table, /^trial,LR,SEED,best val_loss,.*\r\nrates-1,1,1,0\.11,2,/);

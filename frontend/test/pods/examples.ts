@@ -18,7 +18,7 @@ export function describeExamples({ url, visitor }: AppMarket): void {
       await setTaskFields(page, { workers: 2 });
       await page.getByText(/^2 workers at 2 providers/).waitFor();
       await runDraft(page);
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       await openTab(page, "Files");
       await button(page, /^Download .*model\.pt$/)
         .first()

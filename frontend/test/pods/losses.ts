@@ -36,7 +36,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       .getByText(/has moved from .*Halle.* to Oslo, with its checkpoint/)
       .first()
       .waitFor();
-    await page.getByRole("heading", { name: "Done" }).waitFor();
+    await page.getByRole("heading", { name: "Succeeded" }).waitFor();
     await openTab(page, "Details");
     const goodput = page.getByRole("region", { name: "Goodput" });
     await goodput.getByText(/\d+ % of the paid time made new steps/).waitFor();
@@ -78,11 +78,12 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       await stopper.page.close();
 
       await stayer.page.getByRole("log").getByText("found forty-two, 13").waitFor();
-      for (const tab of [stayer.page, second]) await tab.getByRole("heading", { name: "Done" }).waitFor();
+      for (const tab of [stayer.page, second])
+        await tab.getByRole("heading", { name: "Succeeded" }).waitFor();
       await stayer.page.getByText("Oslo resumes from the saved files.").first().waitFor();
       assert.equal((await stayer.runs()).length, 2);
       await openPage(second, url, "My runs");
-      assert.match(await second.getByRole("article").innerText(), /Done.*Oslo/s);
+      assert.match(await second.getByRole("article").innerText(), /Succeeded.*Oslo/s);
     });
   });
 }

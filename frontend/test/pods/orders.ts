@@ -39,14 +39,14 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await chooseStart(page, "Your script");
       await runDraft(page, "Browser wallet");
       await page.getByText("1 × L40S at Oslo").waitFor();
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       await page.getByText("at step 1,000").waitFor();
       await page.getByText(/ in total, at/).waitFor();
       const first = page.url();
       await button(page, "Run again").click();
       await button(page, PAY).click();
       await page.waitForURL(({ href }) => href !== first && RUN_PAGE.test(href));
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
     });
 
@@ -89,7 +89,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await openDraft(page, url, { script: "echo changed" });
       await button(page, RUN).click();
       await button(page, "Stop it, and run this").click();
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       assert.deepEqual(
         (await user.runs()).slice(1).map(({ state }) => state),
         ["completed"],
@@ -191,7 +191,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await page.getByText(address).waitFor();
       await mint(network, address, 5);
       await chain.control.setBalance({ address, value: parseEther("0.1") });
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       await page.getByText("1 vCPU at Oslo").waitFor();
     });
 

@@ -53,7 +53,7 @@ export function describeResults({ url, visitor }: AppMarket): void {
         (await page.getByRole("log").locator("div").count()) < 500,
         "only the lines in view are drawn",
       );
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
       await openTab(page, "Files");
       await page.getByText(sized(/1,002 files, 4[78](\.\d)? MiB/, /1,002 files, 1\.9 GiB/)).waitFor();
       console.log("the run has ended, and its download is next");
@@ -156,7 +156,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       await page.getByText("It resumes from 2 saved files").waitFor();
       await runDraft(page);
       await page.getByRole("log").getByText("found forty-two at 7").waitFor();
-      await until("the title", async () => (await page.title()).startsWith("mine: Done"));
+      await until("the title", async () => (await page.title()).startsWith("mine: Succeeded"));
       await page.getByText(/ in total, at/).waitFor();
       const byPrefix = page.url().slice(0, -56);
       await openTab(page, "Files");

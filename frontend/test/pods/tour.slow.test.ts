@@ -146,7 +146,7 @@ describe("at 390 and 1366 px, light and dark", () => {
     await field(page, "Sweep").fill("LR=1e-3,1e-2,3e-3");
     await button(page, /^Run all 3/).click();
     const sweep = page.getByRole("article", { name: "learning-rate", exact: true });
-    await sweep.filter({ hasText: /Sweep of 3 runs.*Done.*Best: LR=1e-2/ }).waitFor();
+    await sweep.filter({ hasText: /Sweep of 3 runs.*Succeeded.*Best: LR=1e-2/ }).waitFor();
     await byKeyboard(button(sweep, "Show runs"));
     await sweep.getByRole("checkbox").check();
     await page.getByRole("figure").first().getByRole("listitem").nth(2).waitFor();

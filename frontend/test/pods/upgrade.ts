@@ -23,7 +23,7 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
     await using served = await serveWithNext(root, { ...network, burnerKey: user.secret });
     await orderRun(user.page, served.url, { wallet: "Local test account" });
     assert.equal((await user.page.reload())?.status(), 200);
-    assert.equal(await endOfRun(user.page), "Done");
+    assert.equal(await endOfRun(user.page), "Succeeded");
   });
 
   describe("a browser profile of release 0.1.0", { skip }, () => {
@@ -72,7 +72,7 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
       await button(page.getByRole("article", { name: "first-batch" }), "Run again").click();
       await runDraft(page);
       await page.getByRole("log").getByText("forty-two").waitFor();
-      assert.equal(await endOfRun(page), "Done");
+      assert.equal(await endOfRun(page), "Succeeded");
     });
   });
 }
