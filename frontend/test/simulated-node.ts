@@ -176,6 +176,7 @@ export async function startSimulatedNode(
     volumes: async () => ({ volumes: [], hasMore: false }),
     saves: async () => ({ lines: 0, saves: [], hasMore: false }),
     discard: async () => ({}),
+    delete: async () => ({ pending: [] }),
     reuse: async () => ({ has: "" }),
     extend: async ({ taskId, index, endsAt }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);

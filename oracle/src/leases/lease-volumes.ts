@@ -27,6 +27,7 @@ import type {
 import type { OracleConfig } from "../config/schema.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import {
+  cachedInputsPinOf,
   digestOfPin,
   initialVolumePinOf,
   retainedInputsPinOf,
@@ -47,7 +48,7 @@ export interface LeaseVolumesDeps {
   readonly trees: Pick<VolumeTrees, "keep">;
   readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "recordVolume">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordVolume" | "recordInputsPin">;
   readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
@@ -78,9 +79,12 @@ export class LeaseVolumes {
     const { inputs: root, volumes = [] } = lease.key ?? {};
     const key = volumes.find(({ folder }) => folder === "inputs");
     if (key === undefined || root === undefined) return undefined;
-    const { blobs, clock } = this.deps;
+    const { blobs, journal } = this.deps;
     const trees = volumePinPrefix({ consumer: lease.consumer, id: key.id, isNamed: false });
-    await blobs.add(`${trees}day-${Math.floor(clock.now() / 86_400_000)}`, [], [retainedInputsPinOf(lease)]);
+    const pin = cachedInputsPinOf(lease.consumer, key.id, root);
+    journal.recordInputsPin(lease, pin);
+    await blobs.add(pin, [], [retainedInputsPinOf(lease)]);
+    await blobs.drop([retainedInputsPinOf(lease)]); // the lease's next run may have other inputs
     this.keep(lease, key, { bytes: await blobs.bytesOf([trees]) });
     return { root, to: "", seed: key.seed, salt: key.id };
   }

@@ -101,6 +101,8 @@ export class RunService
   async status(request: RequestOf<"status">, caller: Caller): Promise<RunStatus> {
     const { awaitsOrder, awaitsResult, hasNext, ...lease } = request;
     const record = this.findNearest(lease, caller);
+    if (record.deletion === "done" && !isLaterJob(lease, record))
+      throw new DekuperError("NOT_FOUND", "The provider has deleted the run, as its owner asked.");
     if (isLaterJob(lease, record))
       return { phase: "over", attempt: 0, workers: [], left: { reason: "not-kept" } };
     if (record.isFollowed) return statusOf(record, { attempts: [...(record.attempts ?? [])] });

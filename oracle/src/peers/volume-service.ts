@@ -164,7 +164,7 @@ export class VolumeService implements Pick<RequestHandlers, "volumes" | "saves" 
         released.add(volumePinPrefix(volume));
         continue;
       }
-      // Cached inputs are pinned per day, and each day's pin expires separately.
+      // Each version of the cached inputs has a pin, which expires separately.
       const found = volumes.find(consumer, id);
       if (inUse.has(id) || (found && changedAt / 1000 + settings.keep > now)) continue;
       await blobs.drop([name]);

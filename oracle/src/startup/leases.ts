@@ -6,6 +6,7 @@ import { LeaseActions } from "../leases/actions.ts";
 import { type BucketTransport, createBucketTransport } from "../leases/bucket/bucket-line.ts";
 import { Buckets } from "../leases/bucket/buckets.ts";
 import { ChainView } from "../leases/chain-view.ts";
+import { RunEraser } from "../leases/eraser.ts";
 import { ExtensionSigner } from "../leases/extensions.ts";
 import { GpuGuests } from "../leases/gpu-guests.ts";
 import { HangWatch } from "../leases/hang/hang-watch.ts";
@@ -56,6 +57,7 @@ export function runLeases(
 ): {
   readonly runs: RunService;
   readonly reruns: RerunService;
+  readonly eraser: RunEraser;
   readonly buckets: Buckets;
   readonly progress: CopyProgress;
   readonly usage: UsageMeter;
@@ -193,9 +195,17 @@ export function runLeases(
   }
   resumeAfterReboot(journal);
   life.run(loop.run(signal));
-  life.run(
-    runCleanupLoop({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal),
-  );
+  const eraser = new RunEraser({
+    ...shared,
+    deletions: state.deletions,
+    logs: state.logs,
+    volumes: state.volumes,
+    downloads,
+    removePods: async (lease) => void (config.keepFinishedPods && (await driver.tearDown(lease, signal))),
+    hurry: () => loop.hurry(),
+  });
+  const holders = [volumeService, downloads.files, eraser];
+  life.run(runCleanupLoop({ ...shared, logs: state.logs, holders }, signal));
   const asked = {
     ...shared,
     taskData,
@@ -243,6 +253,7 @@ export function runLeases(
   });
   return {
     runs,
+    eraser,
     buckets,
     progress,
     usage,

@@ -33,7 +33,7 @@ export async function startPeerService(
   { queue, directory }: ChainServices,
   { driver }: ClusterServices,
   market: MarketServices,
-  { runs, reruns, buckets, progress, usage, waste }: ReturnType<typeof runLeases>,
+  { runs, reruns, eraser, buckets, progress, usage, waste }: ReturnType<typeof runLeases>,
   links: NodeMesh | undefined,
   owner: OwnerService,
   dialPolicy: DialPolicy,
@@ -101,6 +101,7 @@ export async function startPeerService(
     stop: (request, caller) => runs.stop(request, caller),
     extend: (request, caller) => runs.extend(request, caller),
     kept: (request, caller) => runs.kept(request, caller),
+    delete: (request, caller) => eraser.delete(request, caller),
     parts: ({ tree }, { consumer }) => parts.access(consumer, tree),
     has: (request, { consumer }) => parts.has(consumer, request),
     copy: async (request, { consumer, signal }) => {

@@ -15,6 +15,7 @@ import { MeshKeys } from "../peers/mesh/keys.ts";
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { createBlobStore } from "../storage/chunks/blob-store.ts";
 import { Database } from "../storage/journal/database.ts";
+import { DeletionJournal } from "../storage/journal/deletions.ts";
 import { LeaseJournal } from "../storage/journal/leases.ts";
 import { TicketJournal } from "../storage/journal/tickets.ts";
 import { TransactionJournal } from "../storage/journal/transactions.ts";
@@ -34,6 +35,7 @@ export interface DaemonState {
   /** Derives a 32-byte secret from the operator key. Each value of `use` gives a different secret. */
   readonly secretFor: (use: string) => Uint8Array;
   readonly leases: LeaseJournal;
+  readonly deletions: DeletionJournal;
   readonly tickets: TicketJournal;
   readonly transactions: TransactionJournal;
   readonly sales: Database;
@@ -89,6 +91,7 @@ export async function openState(
     key,
     account: privateKeyToAccount(secret),
     leases,
+    deletions: new DeletionJournal(db, secretFor("journal"), now),
     tickets: new TicketJournal(db),
     transactions: new TransactionJournal(db, now),
     sales,

@@ -29,6 +29,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
   const journal = {
     find: ({ taskId }: { taskId: string }) => records.get(taskId),
     live: () => [...records.values()].filter(({ isClosed }) => !isClosed),
+    recordInputsPin: () => undefined,
     recordVolume: ({ taskId }: { taskId: string }, _: Digest, root: Digest | null) =>
       void change(taskId, { volumes: { [id]: root } }),
   };

@@ -66,6 +66,10 @@ export const TEMPORARY_PIN_PREFIX = "spare/";
 export const volumePinPrefix = (volume: { consumer: Address; id: Hex; isNamed: boolean }): string =>
   `${volume.isNamed ? readablePinPrefix(volume.consumer) : `${CACHE_PIN_PREFIX}${volume.consumer}/`}volume-${volume.id}/`;
 
+/** Returns the pin of one version of a project's cached inputs. All runs with the same files share it. */
+export const cachedInputsPinOf = (consumer: Address, id: Hex, root: Digest): string =>
+  `${volumePinPrefix({ consumer, id, isNamed: false })}inputs-${root}`;
+
 /** Parses a pin's name to find the consumer and the lease or volume that it belongs to, if any. */
 export function ownerOfPin(pin: string): {
   readonly consumer?: Address;

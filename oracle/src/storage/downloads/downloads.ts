@@ -87,6 +87,7 @@ interface DownloadJob extends DownloadProgress {
   /** The pin that keeps the downloaded chunks from being deleted until a lease pins them. */
   readonly pin: string;
   readonly from: string;
+  readonly owner: string;
   readonly startedAt: number;
   readonly ended: AbortController;
   askedAt: number;
@@ -213,6 +214,16 @@ export class Downloads {
     }
   }
 
+  /** Deletes the cached private inputs of a consumer. Leases that use them have pinned their own. */
+  async forgetPrivate(consumer: Address): Promise<void> {
+    for (const [name, job] of this.jobs) {
+      if (job.owner !== consumer || job.tree === undefined) continue;
+      this.jobs.delete(name);
+      await this.options.blobs.drop([job.pin]);
+    }
+    await this.cache.forgetScope(cacheScopeOf(consumer));
+  }
+
   /** Returns the target path and decryption key of each downloaded input. `roots` must be in the order that `of` returned. */
   placed({ consumer, envelope }: LeaseInputs, roots: readonly Digest[]): readonly InputTreeWithKey[] {
     return inDownloadOrder(envelope.remoteInputs).flatMap((input, at) => {
@@ -232,9 +243,11 @@ export class Downloads {
   private begin(input: RemoteInput, lease: LeaseInputs, token: string | undefined): DownloadJob {
     const { from, to, select } = input;
     const startedAt = this.options.now();
+    const owner = inputOwnerOf(input, lease.consumer);
     const job: DownloadJob = {
       pin: `${TEMPORARY_PIN_PREFIX}download-${++this.lastId}`,
       from,
+      owner,
       startedAt,
       askedAt: startedAt,
       done: 0,
@@ -242,13 +255,12 @@ export class Downloads {
       ended: new AbortController(),
       requests: new LinkRequests(),
     };
-    const owner = inputOwnerOf(input, lease.consumer);
     const order = {
       from,
       to,
       select,
       shares: sharesOf(input, lease),
-      scope: owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `,
+      scope: cacheScopeOf(owner),
       mtime: startedAt * 1000,
       isLinked: from.startsWith("hf:") && needsToken(input) && token === undefined,
       allowedHosts: this.options.allowedHosts,
@@ -381,7 +393,11 @@ const inDownloadOrder = (inputs: readonly RemoteInput[] = []): RemoteInput[] =>
 const PUBLIC_INPUT_OWNER = "public";
 /** Returns whose key encrypts an input: the consumer's for a private input, so that it is never shared with others. */
 const inputOwnerOf = (input: RemoteInput, consumer: Address) =>
-  needsLinks(input) || needsToken(input) ? consumer : PUBLIC_INPUT_OWNER;
+  isPrivateInput(input) ? consumer : PUBLIC_INPUT_OWNER;
+
+export const isPrivateInput = (input: RemoteInput): boolean => needsLinks(input) || needsToken(input);
+
+const cacheScopeOf = (owner: string): string => (owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `);
 
 function sharesOf(
   { split }: RemoteInput,

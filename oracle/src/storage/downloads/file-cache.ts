@@ -88,6 +88,13 @@ export class FileCache {
     await this.forget(this.db.all(OLDEST_FILES_SQL, now - FILE_RETENTION_SECONDS).map(fileFromRow));
   }
 
+  /** Deletes the files whose keys begin with `scope`. */
+  async forgetScope(scope: string): Promise<void> {
+    await this.opened;
+    await this.forget(this.db.all("SELECT * FROM files WHERE key GLOB ?", `${scope}*`).map(fileFromRow));
+    this.db.sync();
+  }
+
   /** Makes room for `size` more bytes, and counts them. May evict files last used before `busySince`. */
   async reserve(size: number, busySince: number): Promise<void> {
     const { maxBytes, requireSpare } = this.options;

@@ -25,7 +25,7 @@ export class Database {
     try {
       this.db.exec(
         `PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL; PRAGMA synchronous = ${tables.synchronous};
-         PRAGMA foreign_keys = ON; PRAGMA busy_timeout = 5000;`,
+         PRAGMA foreign_keys = ON; PRAGMA busy_timeout = 5000; PRAGMA secure_delete = ON; PRAGMA temp_store = MEMORY;`,
       );
       if (from === 0)
         this.transaction(() => this.db.exec(`${tables.schema}; PRAGMA user_version = ${tables.version}`));
@@ -78,6 +78,15 @@ export class Database {
   /** Makes all changes survive a power failure. */
   sync(): void {
     this.guard(() => this.db.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
+  }
+
+  /**
+   * Rewrites the file from its current rows. `secure_delete` zeroes a deleted row, but not the stale copies that SQLite
+   * leaves behind when it moves rows between pages.
+   */
+  rewrite(): void {
+    this.guard(() => this.db.exec("VACUUM"));
+    this.sync();
   }
 
   /** Gives the space of deleted rows back to the disk. */

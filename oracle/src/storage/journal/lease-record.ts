@@ -311,6 +311,12 @@ export interface LeaseRecord {
   readonly isFollowed?: boolean | undefined;
   /** When the consumer confirmed that it has saved the whole result, Unix seconds. */
   readonly fetchedAt?: number;
+  /** The pin under which the run's inputs are cached for the project's next run. */
+  readonly inputsPin?: string | undefined;
+  /** The digest of a followed run's encrypted spec. That of the newest run is in `key`. */
+  readonly sealedSpec?: Digest | undefined;
+  /** `requested` once the consumer has asked to delete the run, and `done` when the record is all that is left of it. */
+  readonly deletion?: "requested" | "done" | undefined;
   /** Why the node aborted the lease without a result. */
   readonly left?: Refusal;
 }

@@ -347,7 +347,12 @@ export class LeaseJournal {
       job: next.job,
       note: next.note,
     };
-    const history = { isFollowed: true, keepsUntil: null, job: next.job && next.job - 1 };
+    const history = {
+      isFollowed: true,
+      keepsUntil: null,
+      job: next.job && next.job - 1,
+      sealedSpec: lease.key?.spec,
+    };
     this.db.transaction(() => {
       this.db.run(
         `INSERT INTO leases (task_id, lease_index, consumer, terms, facts, created_at, over_at)
@@ -371,6 +376,10 @@ export class LeaseJournal {
 
   recordVolume(lease: LeaseRef, id: Digest, root: Digest | null): void {
     this.change(lease, ({ volumes }) => ({ volumes: { ...volumes, [id]: root } }));
+  }
+
+  recordInputsPin(lease: LeaseRef, inputsPin: string): void {
+    this.change(lease, () => ({ inputsPin }));
   }
 
   /** Records when the consumer first confirmed that it has downloaded the whole result. */

@@ -142,6 +142,17 @@ export class LogStore {
     this.db.sync();
   }
 
+  /** Deletes the logs of all workers of these jobs, and leaves no copy in the write-ahead log. */
+  erase(jobs: readonly (JobRef & { readonly workers: number })[]): void {
+    this.db.transaction(() => {
+      for (const { workers, ...job } of jobs)
+        for (let rank = 0; rank < workers; rank++)
+          this.db.run("DELETE FROM logs WHERE name = ?", logKeyOf({ ...job, rank }));
+    });
+    this.db.shrink();
+    this.db.sync();
+  }
+
   /** Marks the log as complete, which ends any reads that are following it. */
   async end(log: LogId): Promise<void> {
     this.db.run(

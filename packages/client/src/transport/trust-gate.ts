@@ -58,6 +58,7 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
   "pause",
   "kept",
   "discard",
+  "delete",
   "leave",
   // The market's gossip and relays
   "heartbeats",

@@ -19,6 +19,7 @@ import { destinationSchema, destinationsSchema, MAX_DESTINATIONS } from "../task
 import { encryptedNoteSchema } from "../task/note.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
 import { envelopeSchema } from "../task/spec.ts";
+import { deleteChannel } from "./deletion.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { historyChannels } from "./history.ts";
 import { hubLinksSchema, MAX_HUB_LINKS_BYTES, wantedHubLinksSchema } from "./hub-links.ts";
@@ -509,6 +510,7 @@ export const channels = {
     answer: z.object({ size: count(MAX_SEALED_BYTES) }),
     stream: "to-client",
   },
+  delete: deleteChannel,
   heartbeats: heartbeatsChannel,
   paths: sharedPathsChannel,
   ...volumeChannels,
