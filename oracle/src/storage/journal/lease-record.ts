@@ -108,6 +108,8 @@ export interface StoredSnapshot {
   readonly isGiven?: boolean;
   /** When the script wrote its newest save, if that is known. Snapshots that agree on it differ only in files such as logs. */
   readonly savedAtMs?: number | undefined;
+  /** The training step that had been logged at `savedAtMs`. */
+  readonly savedStep?: number | undefined;
   /** The agents' name for the frozen files, which all passes of one copy share. */
   readonly hold?: string | undefined;
   /** When the snapshot was taken, in Unix seconds. */
