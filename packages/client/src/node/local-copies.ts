@@ -18,6 +18,7 @@ import {
   type StoredCopy,
   storedCopies,
 } from "./host/copy-folders.ts";
+import { recordsOfCopies } from "./host/copy-records.ts";
 
 /** What this machine stores for one run outside its result folder: checkpoints, inputs and logs. */
 export interface LocalCopy {
@@ -121,7 +122,7 @@ export class LocalCopies {
 
   /** Returns the records of all keys. Open runs come first, so that shared files are assigned to a run that still needs them. */
   async #records(): Promise<RunRecord[]> {
-    const records = await this.#account.host.store.all(false);
+    const records = await recordsOfCopies(this.#folder, this.#account.host.store);
     return records.sort(
       (one, other) => Number(!other.isClosed) - Number(!one.isClosed) || other.createdAt - one.createdAt,
     );
@@ -130,6 +131,11 @@ export class LocalCopies {
   async #judged(records: readonly RunRecord[]): Promise<ClassifiedCopy[]> {
     const account = this.#account;
     const isLive = async (record: RunRecord) => (await endedAtOf(account, record)) === undefined;
+    const resuming = Map.groupBy(records, ({ resumes }) => resumes);
+    const sharing = Map.groupBy(
+      records.filter(({ isClosed, task }) => !isClosed && task?.inputs),
+      ({ task }) => task?.inputs,
+    );
     const judge = async (stored: StoredCopy): Promise<ClassifiedCopy> => {
       const { record, paths, hasCheckpoint, changedAt, toldAt } = stored;
       const kept = { stored, paths, hasCheckpoint, keptUntil: null, mustTell: false };
@@ -137,11 +143,10 @@ export class LocalCopies {
       const { name, round, run, task, end, isDelivered } = record;
       const taskId = runOf(record)?.taskId ?? record.id;
       const id = round === undefined && run?.spec.keep === undefined ? taskId : `${taskId}-${round ?? 1}`;
-      const users = records.filter(
-        (other) =>
-          other.resumes === record.id ||
-          (other !== record && task?.inputs && other.task?.inputs === task.inputs),
-      );
+      const users = [
+        ...(resuming.get(record.id) ?? []),
+        ...(sharing.get(task?.inputs) ?? []).filter((other) => other !== record),
+      ];
       const endedAt = await endedAtOf(account, record);
       if (endedAt === undefined || (await Promise.all(users.map(isLive))).includes(true))
         return { ...kept, id, name, state: "in-use" };

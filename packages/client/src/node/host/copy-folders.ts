@@ -43,12 +43,18 @@ export function pathsOf(state: string, record: RunRecord): string[] {
 const listFolder = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
 const tryLstat = (path: string) => lstat(path).catch(() => undefined);
 
+/** Lists what each folder of copies holds. The checkpoints come first. */
+export const listCopyPaths = (state: string): Promise<string[][]> =>
+  Promise.all(
+    COPY_SUBFOLDERS.map(async (kind) =>
+      (await listFolder(join(state, kind))).map((name) => join(state, kind, name)),
+    ),
+  );
+
 /** Finds the copies of these runs, and orphaned checkpoints. A shared path is assigned to the first record that uses it. */
 export async function storedCopies(state: string, records: readonly RunRecord[]): Promise<StoredCopy[]> {
-  const listed = COPY_SUBFOLDERS.map(async (kind) =>
-    (await listFolder(join(state, kind))).map((name) => join(state, kind, name)),
-  );
-  const [checkpoints = [], ...others] = await Promise.all(listed);
+  const [checkpoints = [], ...others] = await listCopyPaths(state);
+  const isCheckpoint = new Set(checkpoints);
   const unclaimed = new Set([...checkpoints, ...others.flat()]);
   const owned = records.map((record) => ({
     record,
@@ -61,7 +67,7 @@ export async function storedCopies(state: string, records: readonly RunRecord[])
   for (const { record, paths } of [...owned, ...orphans]) {
     const [first, ...rest] = paths;
     if (first === undefined) continue;
-    const sites = checkpoints.includes(first) ? await listFolder(first) : [];
+    const sites = isCheckpoint.has(first) ? await listFolder(first) : [];
     const lists = await Promise.all(sites.map((site) => tryLstat(join(first, site, "newest.json"))));
     const newest = lists.find(Boolean);
     copies.push({
