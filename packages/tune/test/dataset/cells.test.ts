@@ -159,8 +159,22 @@ describe("a text file", () => {
       ["bad", "b"],
       ['6"', "c"],
     ]);
-    for (const content of ['text\n"Great\nbad\n6"', 'text\tlabel\n"Great\nbad"\tc'])
-      assert.match(String((await check(file("a.tsv", content))).warnings), /^Line 2 .* lines into one row/);
+    const joined = await check(file("a.tsv", 'text\tlabel\n"Great\nbad"\tc'));
+    assert.match(String(joined.warnings), /^Line 2 .* lines into one row/);
+  });
+
+  it("refuses a TSV of one column whose quotation marks may or may not join lines", async () => {
+    const content = 'text\nfine\n"Great phone\nbad battery\nscreen is 6"\nlast';
+    const [bad] = (await check(file("a.tsv", content))).badRows;
+    assert.deepEqual(
+      [bad?.at, bad?.problem],
+      [3, "quotation marks enclose 3 lines, which may be one row or 3"],
+    );
+    assert.deepEqual(await rowsIn(file("a.tsv", 'text\n"Great phone\nbad battery')), [
+      ['"Great phone'],
+      ["bad battery"],
+    ]);
+    assert.deepEqual((await rowsIn(file("a.csv", content)))[1], ["Great phone\nbad battery\nscreen is 6"]);
   });
 
   it("tells how it was written, and gives every row on request", async () => {

@@ -22,11 +22,17 @@ function doubtAbout(cells: readonly string[], separator: Separator, lines: numbe
     : undefined;
 }
 
+const ambiguityOf = (lines: number): Pick<BadRow, "problem" | "advice"> => ({
+  problem: `quotation marks enclose ${lines} lines, which may be one row or ${lines}`,
+  advice: "Remove the first mark if each line is a row, or else save the file as CSV",
+});
+
 /**
  * Returns a function that takes each line, then `undefined`, and gives the records that are complete. Many writers of TSV
  * never quote, so there a cell may simply begin with a quotation mark, which must not join lines that have all `width` cells.
+ * With one column, any line is a whole row, so nothing shows what such marks mean.
  */
-function recordSplitter(delimiter: Separator, width = 1): (text: string | undefined) => (Cells | BadRow)[] {
+function recordSplitter(delimiter: Separator, width = 0): (text: string | undefined) => (Cells | BadRow)[] {
   const parser = new Papa.Parser({ delimiter, newline: "\n" });
   const isWholeRow = (line: string): boolean => line === "" || line.split("\t").length === width;
   let open: string[] = [];
@@ -54,7 +60,12 @@ function recordSplitter(delimiter: Separator, width = 1): (text: string | undefi
           doubt = `${JOINS}, but each of them is a whole row, so the mark is read as text`;
         else if (errors.length === 0) {
           const [cells = []] = data;
-          records.push({ at, cells, doubt: doubtAbout(cells, delimiter, open.length) });
+          const isAmbiguous = delimiter === "\t" && width === 1 && open.length > 1;
+          records.push(
+            isAmbiguous
+              ? { at, cells, ...ambiguityOf(open.length) }
+              : { at, cells, doubt: doubtAbout(cells, delimiter, open.length) },
+          );
           [at, open, length] = [at + open.length, [], 0];
           continue;
         }
