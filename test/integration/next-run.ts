@@ -139,7 +139,7 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
       (await json(["list"])).map(({ state }: never) => state),
       ["completed"],
     );
-    assert.match((await dekuper(["cp", "loop:job.sh", "copy"], 1)).notes, /has ended/);
+    assert.match((await dekuper(["cp", "loop:job.sh", "copy"], 1)).notes, /has saved no job\.sh/);
   });
 
   it("offers --resume after a time limit on a kept machine, and continues from the checkpoint", async () => {

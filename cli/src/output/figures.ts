@@ -11,6 +11,9 @@ const CHART_GAP_COLUMNS = 4;
 /** The maximum number of metric names to list in a message. */
 const MAX_LISTED_METRICS = 40;
 
+export const METRIC_SOURCES =
+  "Dekuper finds metrics in metrics.jsonl, in CSV files with a column of steps or epochs, in the files of TensorBoard and Trainer, and in lines of the log such as `step 10 acc 0.5`.";
+
 /** Lists the available metrics in a sentence, such as `There are loss, acc, and lr.` */
 export function describeMetrics(names: readonly string[]): string {
   const more = names.length > MAX_LISTED_METRICS ? [`${names.length - MAX_LISTED_METRICS} more`] : [];
@@ -29,7 +32,7 @@ export function selectMetrics(figures: MetricCurves, wanted: readonly string[]):
       if (name !== undefined) return [name, figures.get(name) ?? []];
       throw new DekuperError("NOT_FOUND", `--metric: the run has no ${metric}. ${describeMetrics(metrics)}`, {
         details: { metric, metrics: metrics.join(",") },
-        hint: `Dekuper finds a metric in metrics.jsonl, in the files of TensorBoard, Trainer and Lightning, and in lines of the log such as \`step 10 ${metric} 0.5\`.`,
+        hint: METRIC_SOURCES,
       });
     }),
   );

@@ -9,6 +9,7 @@ import { useFullMetrics } from "../supervisor/use-lineage.ts";
 import type { MetricCurves } from "../watch/figures.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./charts.module.css";
+import { ExportButton } from "./export-button.tsx";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
 
 /** Number of charts shown at first, and added by each click on "More charts". */
@@ -85,8 +86,8 @@ export function RunCharts({ run, view, token }: Props) {
   if (figures.size + samples.length === 0)
     return (
       <Empty title="No curves">
-        Print lines such as <code>step 10 loss 0.4</code>, or write <code>metrics.jsonl</code>. TensorBoard's,
-        Trainer's and Lightning's files work too.
+        Print lines such as <code>step 10 loss 0.4</code>, or write <code>metrics.jsonl</code> or a CSV file
+        with a column of steps or epochs. TensorBoard's and Trainer's files work too.
       </Empty>
     );
   return (
@@ -104,6 +105,7 @@ export function RunCharts({ run, view, token }: Props) {
           value={unit}
           onChange={setUnit}
         />
+        {figures.size > 0 && <ExportButton run={run} figures={figures} />}
       </ChartGrid>
       {samples.length > 0 && (view.status?.workers.length ?? 1) > 1 && (
         <p className="muted">Load and memory are those of worker-0.</p>

@@ -1,11 +1,5 @@
-import {
-  findMetrics,
-  joinMetrics as joinCurves,
-  mayHoldMetrics,
-  outputInMemory,
-} from "@dekuper/client/internal/progress";
-import type { readMetrics } from "@dekuper/protocol";
-import { isCurveFile, METRICS_FILE, thinned, tidyCurves } from "@dekuper/protocol";
+import { joinMetrics as joinCurves, outputInMemory, searchOutput } from "@dekuper/client/internal/progress";
+import { mayHoldMetrics, type readMetrics, SUMMARY_FILE, thinned } from "@dekuper/protocol";
 import { type LogBuffer, MAX_CHART_POINTS } from "./log-buffer.ts";
 
 export type MetricCurves = ReturnType<typeof readMetrics>;
@@ -31,17 +25,15 @@ async function metricsFromFiles(files: Files): Promise<MetricCurves> {
   if (known?.sources.length === sources.length && known.sources.every((bytes, at) => bytes === sources[at]))
     return known.figures;
   // The single values of metrics.json make no chart.
-  const output = outputInMemory(
-    new Map([...files].filter(([path]) => path === METRICS_FILE || isCurveFile(path))),
-  );
-  const figures = downsampleMetrics(await findMetrics(output), MAX_CHART_POINTS);
+  const output = outputInMemory(new Map([...files].filter(([path]) => path !== SUMMARY_FILE)));
+  const figures = downsampleMetrics((await searchOutput(output)).curves, MAX_CHART_POINTS);
   parsedFilesCache.set(files, { sources, figures });
   return figures;
 }
 
 /** Collects a run's metrics from metrics.jsonl, from the files that its libraries write, and from its log. */
 export async function collectMetrics(files: Files, log: LogBuffer): Promise<MetricCurves> {
-  return withMissingMetrics(await metricsFromFiles(files), tidyCurves(log.curves.figures()));
+  return withMissingMetrics(await metricsFromFiles(files), log.curves.figures());
 }
 
 /** Prepends earlier metrics to the ones that continue them, with no more points than a chart can use. */

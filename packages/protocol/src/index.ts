@@ -179,6 +179,7 @@ export {
 } from "./receipt/manifest.ts";
 export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt/schema.ts";
 export { incidentsSchema, type WorkerIncident } from "./sealed/incidents.ts";
+export { type InstalledPackage, type Inventory, inventorySchema } from "./sealed/inventory.ts";
 export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
 export { parseLongJson } from "./sealed/long-json.ts";
 export { PartMemory } from "./sealed/part-memory.ts";
@@ -236,8 +237,25 @@ export {
 } from "./sealed/tree.ts";
 export { type CapabilityRange, formatCapability, hasCapability, parseCapability } from "./task/capability.ts";
 export { thinned } from "./task/curves/curves.ts";
-export { curveNamed, findCurves, isCurveFile, tidyCurves } from "./task/curves/libraries.ts";
+export { curvesCsv } from "./task/curves/export.ts";
+export type { FileContent } from "./task/curves/file-content.ts";
 export { LogCurves, lossesInLine } from "./task/curves/log.ts";
+export {
+  curveNamed,
+  directionOf,
+  isSpeedName,
+  isTrainingLoss,
+  spellingsOf,
+} from "./task/curves/metric-names.ts";
+export {
+  type FoundCurves,
+  findCurves,
+  mayHoldMetrics,
+  type SearchOptions,
+  SUMMARY_FILE,
+  searchCurves,
+} from "./task/curves/search.ts";
+export { isTableFile } from "./task/curves/series.ts";
 export {
   buildSize,
   DEFAULT_CPU_TASK_SIZE,
@@ -326,7 +344,7 @@ export {
   roomFor,
   runsCuda,
 } from "./task/resources.ts";
-export { type Selection, selectedPath } from "./task/selection.ts";
+export { matchesGlob, type Selection, selectedPath } from "./task/selection.ts";
 export {
   MAX_NODE_FOLDERS,
   MAX_NODE_FOLDERS_LENGTH,

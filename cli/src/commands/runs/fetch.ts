@@ -3,9 +3,9 @@ import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
 import { fetchEarlier } from "@dekuper/client";
 import {
   describeSparedFiles,
-  type FetchedCheckpoint,
   fetchCheckpoint,
   fetchFilesAfterSnapshot,
+  lacksResult,
   type ResultSink,
 } from "@dekuper/client/internal/results";
 import {
@@ -21,13 +21,14 @@ import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
-import { formatBytes, formatTime, plural } from "../../output/format.ts";
+import { formatBytes, plural } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
 import { orGroup } from "../../runs/find-group.ts";
 import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../../runs/find-run.ts";
 import { memberNameOf } from "../../runs/member-table.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { forEachMember, isRunning, requireMembers } from "./each-member.ts";
+import { describeOlderCheckpoint, fetchPaths } from "./fetch-paths.ts";
 import { printFiles, printResult, printSkipped, resultJson, skippedJson } from "./result.ts";
 import { tunedModelOf } from "./tune/result.ts";
 import { followUpResultOf } from "./tuned/result.ts";
@@ -38,7 +39,7 @@ const fetchRun: Handler<{
   previous?: boolean;
   earlier?: boolean;
   newer?: boolean;
-}> = async (context, [text = ""], { to, checkpoint, previous = false, earlier, newer }) => {
+}> = async (context, [text = "", ...given], { to, checkpoint, previous = false, earlier, newer }) => {
   if (newer && (earlier || checkpoint || previous))
     throw new DekuperError(
       "USAGE",
@@ -49,7 +50,16 @@ const fetchRun: Handler<{
       "USAGE",
       "--earlier has the checkpoint too, and excludes --checkpoint and --previous.",
     );
+  const paths = given.filter(Boolean);
+  if (paths.length > 0 && (earlier || newer))
+    throw new DekuperError("USAGE", "--earlier and --newer download a whole save, and take no paths.");
   const { run, session } = await findLaunchedRun(context, text);
+  if (paths.length > 0) {
+    const from = previous ? "previous" : checkpoint ? "newest" : undefined;
+    const request = { paths, to: to ?? `${resultName(run)}-files`, checkpoint: from } as const;
+    const fetched = await fetchPaths(context, { run, session }, request);
+    return { ...fetched, json: { ...runIdentityJson(run), ...fetched.json } };
+  }
   if (earlier || newer) return saveSnapshot(context, session, run, to, newer ? "newer" : "earlier");
   if (checkpoint === true || previous)
     return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
@@ -83,26 +93,21 @@ const fetchRun: Handler<{
       },
     };
   } catch (error) {
-    const hasNoResult =
-      run.controller !== undefined ||
-      run.leases.every(({ state }) => state === "left" || state === "stopped");
-    const isRefused = isDekuperError(error, "WRONG_STATE") && !error.retryable;
-    if (!isDekuperError(error) || !(isRefused || (hasNoResult && RUN_UNAVAILABLE_CODES.has(error.code))))
-      throw error;
+    if (!isDekuperError(error) || !lacksResult(run, error)) throw error;
     const answer = await saveLastOutput(
       context,
       run,
       handle,
       to,
-      isRefused ? error.message : describeEnd(undefined),
+      error.code === "WRONG_STATE" ? error.message : describeEnd(undefined),
     );
     if (answer === undefined) throw error;
     return answer;
   }
 };
 
-/** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. A sweep gets a folder for each trial. */
-export const fetch = orGroup(fetchRun, async (context, group, _, { to, ...flags }) => {
+/** `dekuper fetch [RUN] [PATH…]`: downloads a run's result, some of its files, or one of its checkpoints or snapshots. A sweep gets a folder for each trial. */
+export const fetch = orGroup(fetchRun, async (context, group, [, ...paths], { to, ...flags }) => {
   const isSave = flags.checkpoint || flags.previous || flags.earlier || flags.newer;
   const isMeant = (run: RunOverview): boolean => run.leases.length > 0 && (isSave || !isRunning(run));
   const runs = requireMembers(group, isMeant, isSave ? "has started" : "has a result yet");
@@ -110,15 +115,12 @@ export const fetch = orGroup(fetchRun, async (context, group, _, { to, ...flags 
   const deciding = group.members.map(({ run }) => run).slice(0, group.lead ? 1 : undefined);
   const answer = await forEachMember(context, group, runs, async (run) => {
     const folder = to !== undefined && { to: join(to, memberNameOf(run)) };
-    const fetched = await fetchRun(context, [run.id], { ...flags, ...folder });
+    const fetched = await fetchRun(context, [run.id, ...paths], { ...flags, ...folder });
     return isSave || deciding.includes(run) ? fetched : { ...fetched, exitCode: 0 };
   });
   const isUnfinished = !isSave && deciding.some((run) => !runs.includes(run));
   return { ...answer, exitCode: answer.exitCode || Number(isUnfinished) };
 });
-
-/** Error codes that mean the node is unreachable or no longer knows the run. */
-const RUN_UNAVAILABLE_CODES: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
 
 const runIdentityJson = ({ taskId, id, name, leases }: RunOverview) => ({
   taskId,
@@ -177,13 +179,6 @@ async function saveCheckpoint(
       if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);
     },
   };
-}
-
-function describeOlderCheckpoint({ last, takenAt, step }: NonNullable<FetchedCheckpoint["older"]>): string {
-  const copy = `the copy of ${formatTime(takenAt)}${step === undefined ? "" : `, at step ${step}`}`;
-  return last === "deleted"
-    ? `This is not the run's last checkpoint, which its provider has deleted, but ${copy}.`
-    : `This is ${copy}. The provider does not answer, and may have had a newer checkpoint.`;
 }
 
 /** The checkpoint is saved either way, so a delivery that fails again is only a warning. */

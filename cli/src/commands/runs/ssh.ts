@@ -21,6 +21,7 @@ import type { Handler } from "../../context/handler.ts";
 import { createProgress } from "../../output/progress.ts";
 import { Terminal } from "../../output/terminal.ts";
 import { findRun } from "../../runs/find-run.ts";
+import { copyFromResult } from "./fetch-paths.ts";
 import { execInWorker } from "./session-streams.ts";
 import { readRank, type Worker, waitForWorker } from "./worker.ts";
 
@@ -96,7 +97,7 @@ export const configure: Handler = async (context) => {
   };
 };
 
-/** `dekuper cp FROM TO`: copies files into or out of a worker with scp. */
+/** `dekuper cp FROM TO`: copies files into or out of a worker with scp, or out of an ended run's result. */
 export const copy: Handler<{ worker?: string }> = async (context, [from = "", to = ""], { worker = "0" }) => {
   const [source, target] = [from, to].map((place) => /^([\w-]{2,}):(.*)$/s.exec(place));
   const [, name, path] = source ?? target ?? [];
@@ -107,6 +108,12 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
   const session = await context.session();
   const run = await findRun(session, name);
   const { taskId } = run;
+  if (!run.isActive && run.leases.length > 0) {
+    if (target) throw new DekuperError("WRONG_STATE", "The run has ended, so nothing can be copied into it.");
+    const rank = readRank(worker, await session.dekuper.read(run, context.signal).workerCount());
+    const copied = await copyFromResult(context, { run, session }, { path: path ?? "", worker: rank, to });
+    return { ...copied, json: { from, to, isCopied: true } };
+  }
   if (target && run.isActive && run.leases.length > 0) {
     const workers = await session.dekuper.read(run, context.signal).workerCount();
     const { node } = locateWorker(run, readRank(worker, workers), workers);

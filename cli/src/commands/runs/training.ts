@@ -1,7 +1,8 @@
 /** The part of `dekuper show` that presents a resumed run together with the runs before it. */
 
 import { existsSync } from "node:fs";
-import { describeChange, joinMetrics, type Training } from "@dekuper/client/internal/progress";
+import { describeChange, joinFoundCurves, type Training } from "@dekuper/client/internal/progress";
+import type { FoundCurves } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
 import type { MetricCurves } from "../../output/figures.ts";
@@ -15,21 +16,21 @@ import { formatRunState } from "../../runs/run-view.ts";
 const MAX_SHOWN_RUNS = 8;
 
 /** Prepends the curves of the earlier runs to the last run's `own`. It asks a provider only for what is not in a result folder. */
-export async function withEarlierMetrics(
+export async function withEarlierCurves(
   { signal, out, progress }: CommandContext,
   { dekuper }: Session,
   { runs }: Training,
-  own: MetricCurves,
+  own: FoundCurves,
   { wanted, isLocalOnly }: { readonly wanted: readonly string[]; readonly isLocalOnly: boolean },
-): Promise<MetricCurves> {
+): Promise<FoundCurves> {
   const missing: string[] = [];
   const earlier = runs.slice(0, -1).map(async ({ run }) => {
     const { download, folder = "" } = run.local ?? {};
     const isFolderMissing = download === "done" && !existsSync(folder);
     const onWarning = () => missing.push(shortRunId(run));
-    return dekuper.read(run, signal).metrics(wanted, { isLocalOnly, isFolderMissing, onWarning });
+    return dekuper.read(run, signal).curves({ wanted, isLocalOnly, isFolderMissing, onWarning });
   });
-  const curves = [...(await Promise.all(earlier)), own].reduce((before, next) => joinMetrics(before, next));
+  const curves = [...(await Promise.all(earlier)), own].reduce(joinFoundCurves);
   if (missing.length > 0) {
     progress.clear();
     out.remark(
@@ -37,6 +38,18 @@ export async function withEarlierMetrics(
     );
   }
   return curves;
+}
+
+/** Like `withEarlierCurves`, for curves that are only drawn. */
+export async function withEarlierMetrics(
+  context: CommandContext,
+  session: Session,
+  training: Training,
+  own: MetricCurves,
+  options: Parameters<typeof withEarlierCurves>[4],
+): Promise<MetricCurves> {
+  const drawn = { curves: own, pointsOf: () => async () => undefined };
+  return (await withEarlierCurves(context, session, training, drawn, options)).curves;
 }
 
 export const trainingJson = ({ runs, cost }: Training): object => ({

@@ -16,8 +16,8 @@ function stepsIn(format: string): Steps {
     for (const reader of [goodput, pace]) reader.read(Buffer.from(`${line}\n`), 1_800_000_000 + step);
     curves.read(stripVTControlCharacters(line));
   }
-  const losses = curves.figures().filter(([name]) => name.endsWith("loss"));
-  return [goodput.steps?.last, pace.pace?.step, losses.at(-1)?.[1] as number | undefined];
+  const [, losses] = [...curves.figures()].findLast(([name]) => name.endsWith("loss")) ?? [];
+  return [goodput.steps?.last, pace.pace?.step, losses?.at(-1)?.step];
 }
 
 const ALL: Steps = [5000, 5000, 5000];

@@ -7,6 +7,7 @@
 import {
   DekuperError,
   type Digest,
+  type Inventory,
   inParallel,
   MAX_SEALED_BYTES,
   openBundle,
@@ -31,6 +32,7 @@ import { saltOf } from "./checkpoint.ts";
 import { chunkSizesOf } from "./chunk-sizes.ts";
 import { hasPodDetails, INDEX_COPY_PATH } from "./index-copy.ts";
 import { type ChunkedFile, type Layout, layoutOf, type WorkerData, workerFolder } from "./layout.ts";
+import { selectFiles } from "./selected-files.ts";
 import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink, SHADOWED_PREFIX } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
@@ -69,6 +71,8 @@ export interface DownloadSummary {
   readonly unfinished?: readonly string[] | undefined;
   /** Killed processes and lines that could not run, in the last attempt. Omitted if the providers report none. */
   readonly incidents?: readonly Incident[] | undefined;
+  /** @internal What the run's first worker had installed. */
+  readonly inventory?: Inventory | undefined;
   /** What the commands wrote elsewhere, such as into their home folders, if anything. `largest` is a path below `private/`. */
   readonly privateFiles?:
     | { readonly count: number; readonly bytes: number; readonly largest: string }
@@ -109,7 +113,7 @@ export async function download(from: {
   await sink.begin(salt);
   const readers = new Map<Digest, ReadPart>();
   const trees = new Map<Digest, OpenedTree>();
-  const data: (WorkerData & { readonly root?: Digest })[] = [];
+  const data: (WorkerData & { readonly root?: Digest; readonly inventory?: Inventory | undefined })[] = [];
   const incidents: Incident[] = [];
   await inParallel(sealed, PARALLEL_TRANSFERS, async ({ site, read, list }) => {
     const { workers } = await openBundle(taskKey, list);
@@ -122,24 +126,24 @@ export async function download(from: {
     await inParallel(
       workers.entries(),
       PARALLEL_TRANSFERS,
-      async ([place, { tree, log = hasLogs ? [] : undefined, incidents: own = [] }]) => {
+      async ([place, { tree, log = hasLogs ? [] : undefined, incidents: own = [], inventory }]) => {
         const rank = site * each + place;
         incidents.push(...own.map((incident) => ({ ...incident, rank })));
         for (const name of log ?? []) readers.set(name, read);
-        if (tree === undefined) return void data.push({ rank, log });
+        if (tree === undefined) return void data.push({ rank, log, inventory });
         const cached = indexes.get(tree);
         const opened = trees.get(tree) ?? (cached ? { index: cached } : await readTree(taskKey, tree, read));
         const { index } = opened;
         indexes.set(tree, index);
         trees.set(tree, opened);
         for (const name of index.parts) readers.set(name, read);
-        data.push({ rank, log, index, root: tree });
+        data.push({ rank, log, index, root: tree, inventory });
       },
     );
   });
   for (const tree of indexes.keys()) if (!trees.has(tree)) indexes.delete(tree);
   data.sort((one, other) => one.rank - other.rank);
-  const layout = layoutOf(data);
+  const layout = sink.selection ? selectFiles(layoutOf(data), sink.selection) : layoutOf(data);
   const { files, shadowed, shadowedLinks, links, folders, skipped, lost, unnamed } = layout;
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
   requireWithinOutputLimit(distinctBytes(files), mostBytes);
@@ -157,7 +161,7 @@ export async function download(from: {
   const sizeOf = chunkSizesOf(missing.length > 0 ? indexes.values() : []);
   const source = { read, open, window, sizeOf, mostBytes: hidden.length > 0 ? 2 * mostBytes : mostBytes };
   await writeFiles(missing, sink, taskKey, source, onProgress);
-  for (const { rank, root, index } of sink.copy === undefined ? [] : data)
+  for (const { rank, root, index } of sink.copy === undefined || sink.selection ? [] : data)
     if (root && index) await writeIndexCopy(sink, { rank, root, index });
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of [...links, ...shadowedLinks.filter(isTaken)])
@@ -166,7 +170,9 @@ export async function download(from: {
   const unfinished = output.flatMap((file) =>
     file.origin?.unfinished ? file.path.slice(OUTPUT_PREFIX.length) : [],
   );
+  const inventory = data.find((worker) => worker.inventory)?.inventory;
   return {
+    ...(inventory && { inventory }),
     ...summarizePrivate(shadowed.filter(isPrivate)),
     ...(incidents.length > 0 && { incidents: incidents.sort((one, other) => one.rank - other.rank) }),
     ...(unfinished.length > 0 && { unfinished }),

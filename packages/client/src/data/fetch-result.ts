@@ -150,7 +150,7 @@ export async function fetchRun(options: {
     );
     const { receipt, problem: receiptProblem } = await issuing;
     if (receipt !== undefined) await writeReceipt(receipt, sink);
-    const behind = found.filter(({ status }) => status.newer?.isAtEnd);
+    const behind = sink.selection ? [] : found.filter(({ status }) => status.newer?.isAtEnd);
     // Without its checkpoint, which stays at the provider after a success, the snapshot's output is of no use here.
     const isSkipped = behind.some(({ status }) => hasSkippedCheckpoint(status));
     const hasOutput = behind.some(
@@ -180,7 +180,7 @@ export async function fetchRun(options: {
     await sink.commit();
     const sites = run.leases.map((lease) => found.find((one) => one.lease === lease)?.status);
     options.onCommitted?.(sites);
-    if (!options.isPreview && !sites.some((status) => finalCheckpointOf(status, run.spec)))
+    if (!options.isPreview && !sink.selection && !sites.some((status) => finalCheckpointOf(status, run.spec)))
       await acknowledgeResult(links, run, sites, until);
     const results = found.map(({ lease, result }) => ({
       node: lease.node,

@@ -33,6 +33,16 @@ export interface NewPodStart {
   readonly isRestored: boolean;
 }
 
+/** The files of a partial download. */
+export interface FileSelection {
+  /** Files, folders or globs, as the result folder, its output or a pod names them. */
+  readonly paths: readonly string[];
+  /** If set, the paths are those of this worker's pod, and globs follow a shell's rules. */
+  readonly worker?: number | undefined;
+  /** Returns a file's new path, from the name of the file or folder that matched, and the rest of its path. */
+  readonly placeOf?: ((matched: string, below: string) => string) | undefined;
+}
+
 /** Receives a run's results. Each `commit` makes one complete version of them visible. */
 export interface ResultSink {
   /** Begins a new version. `salt` identifies the run's data. Throws `PATH_INVALID` if the sink contains another run's data. */
@@ -60,6 +70,8 @@ export interface ResultSink {
   preserve?(start?: NewPodStart): Promise<void>;
   /** Returns the current output so that it can be sent to another provider, or undefined if there is none. */
   copy?(): Promise<OutputCopy | undefined>;
+  /** @internal If set, the sink gets only these files, and a download into it is never acknowledged. */
+  readonly selection?: FileSelection | undefined;
   /** @internal True if the sink gets the files below `private/`, as those with `copy` do. */
   readonly takesPrivate?: boolean | undefined;
   /** @internal True if the sink gets the receipt of a signed result, as the file `RECEIPT_PATH`. */
@@ -161,6 +173,9 @@ export const OUTPUT_PREFIX = "output/";
 
 /** Where a result stores its receipt: beside the output, so that no file of the task can have this path. */
 export const RECEIPT_PATH = "receipt.json";
+
+/** Where a result folder says what ran. It names the user's code and settings, so it is never copied to `output.to`. */
+export const RECORD_PREFIX = "record/";
 
 /**
  * Where a result stores working-folder files that differ from the file at the same path in /output. Only sinks that

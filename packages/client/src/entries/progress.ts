@@ -3,13 +3,14 @@ export { isFollowedLocally } from "../run/read/changes.ts";
 export { describeGoodput, type Goodput, goodputOf } from "../run/read/goodput.ts";
 export { type LastError, lastErrorIn } from "../run/read/last-error.ts";
 export { changesOf, type LiveState } from "../run/read/live-state.ts";
-export { findMetrics, mayHoldMetrics, outputInMemory } from "../run/read/metrics.ts";
+export { outputInMemory, searchOutput } from "../run/read/metrics.ts";
 export { describePace, type Pace, paceOf } from "../run/read/pace.ts";
 export { type RunReader, requireNotSuperseded } from "../run/read/reader.ts";
 export {
   describeChange,
   findResumedIn,
   findRunByOrder,
+  joinFoundCurves,
   joinMetrics,
   mainMetricName,
   type Training,

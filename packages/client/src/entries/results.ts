@@ -19,5 +19,11 @@ export { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
 export { describeSkippedFile, type SkippedEntry } from "../model/skipped-files.ts";
 export { type ListedFile, listingSink, MAX_COPY_BYTES, RunCopies } from "../run/memory/copies.ts";
 export { filesFromSources } from "../run/memory/host.ts";
+export {
+  fetchSomeFiles,
+  lacksResult,
+  type SomeFiles,
+  type SomeFilesOptions,
+} from "../run/read/some-files.ts";
 export { describeSparedFiles } from "../run/steps/finish.ts";
 export type { UnfetchedResult } from "../run/unfetched.ts";

@@ -10,7 +10,6 @@ import {
   copyFile,
   lstat,
   mkdir,
-  open,
   readdir,
   readlink,
   rename,
@@ -21,7 +20,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { parentsOf } from "@dekuper/project/files";
-import { contentDigest, DekuperError, digestOf, isDekuperError, msg, option } from "@dekuper/protocol";
+import { DekuperError, digestOf, isDekuperError, msg, option } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import type { EntryOrigin, OutputCopy } from "../data/output-copy.ts";
 import {
@@ -48,7 +47,7 @@ import {
 import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit, updateGitIgnore } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
 import { localPathIn, localSymlinkTarget } from "./place-in.ts";
-import { sourceFileFromDisk } from "./source-file.ts";
+import { haveSameBytes, openStagedFile } from "./staged-file.ts";
 
 /**
  * Opens a folder for the results of one run. It may be new, or contain earlier results of the same run: then
@@ -159,27 +158,18 @@ export class FolderSink implements ResultSink {
   }
 
   async file(file: ResultFile): Promise<ByteSink> {
-    const place = this.placeOf(file);
     await this.quota.take(ENTRY_BYTES);
-    const handle = await open(`${place}.part`, "w", 0o600).catch(this.failed);
-    let size = 0;
+    const staged = await openStagedFile(this.placeOf(file), this.failed);
     return {
+      ...staged,
       write: async (bytes) => {
         await this.quota.take(bytes.length);
-        for (let at = 0; at < bytes.length;)
-          at += (await handle.write(bytes, at, bytes.length - at, size + at).catch(this.failed)).bytesWritten;
-        size += bytes.length;
-      },
-      hole: (length) => {
-        size += length;
+        await staged.write(bytes);
       },
       close: async () => {
-        if ((await handle.stat()).size < size) await handle.truncate(size); // a sparse file that ends in a hole
-        await handle.close().catch(this.failed);
-        await rename(`${place}.part`, place).catch(this.failed);
+        await staged.close();
         this.files.push(file);
       },
-      abort: () => handle.close().finally(() => rm(`${place}.part`, { force: true })),
     };
   }
 
@@ -423,17 +413,6 @@ export class FolderSink implements ResultSink {
 }
 
 const tryLstat = (path: string) => lstat(path).catch(() => undefined);
-
-/** A copied or touched file only looks edited, and so does one that an interrupted commit has placed. */
-async function haveSameBytes(one: string, other: string): Promise<boolean> {
-  const [first, second] = await Promise.all([tryLstat(one), tryLstat(other)]);
-  if (!first?.isFile() || first.size !== second?.size) return false;
-  const digests = await Promise.all([
-    contentDigest(sourceFileFromDisk(one, one, first)),
-    contentDigest(sourceFileFromDisk(other, other, second)),
-  ]);
-  return digests[0] === digests[1];
-}
 
 function throwPathConflict(path: string, cause?: unknown): never {
   if (isDiskFullError(cause)) throw cause;

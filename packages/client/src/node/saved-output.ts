@@ -4,12 +4,8 @@ import { createReadStream } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
-import { isCurveFile } from "@dekuper/protocol";
 import { logPath } from "../data/sink.ts";
-import { findMetrics, type Metrics, type SavedOutput } from "../run/read/metrics.ts";
-
-/** Event files above this size are assumed to contain images, and are skipped. */
-const MAX_CURVE_FILE_BYTES = 256 * 2 ** 20;
+import { type Metrics, type SavedOutput, searchOutput } from "../run/read/metrics.ts";
 
 export function outputOnDisk(outputPath: string): SavedOutput {
   const result = join(outputPath, "..");
@@ -20,7 +16,7 @@ export function outputOnDisk(outputPath: string): SavedOutput {
         .filter((entry) => entry.isFile())
         .map(({ parentPath, name }) => relative(outputPath, join(parentPath, name)));
     },
-    read: (path) => readUnlessHuge(join(outputPath, path)).catch(() => new Uint8Array()),
+    read: (path) => streamOf(join(outputPath, path)),
     log: (lastBytes, rank = 0) =>
       lastBytes === undefined
         ? wholeLog(result)
@@ -29,13 +25,18 @@ export function outputOnDisk(outputPath: string): SavedOutput {
 }
 
 /** Reads a result's metrics from its `output` folder and the log next to it. */
-export const metricsOnDisk = (outputPath: string, wanted?: readonly string[]): Promise<Metrics> =>
-  findMetrics(outputOnDisk(outputPath), wanted);
+export const metricsOnDisk = async (outputPath: string, wanted?: readonly string[]): Promise<Metrics> =>
+  (await searchOutput(outputOnDisk(outputPath), { wanted })).curves;
 
-async function readUnlessHuge(path: string): Promise<Uint8Array> {
-  return isCurveFile(path) && (await stat(path)).size > MAX_CURVE_FILE_BYTES
-    ? new Uint8Array()
-    : readFile(path);
+async function* streamOf(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* createReadStream(path);
+  } catch (error) {
+    if (
+      !["ENOENT", "ENOTDIR", "EISDIR", "EACCES", "ELOOP"].includes(`${(error as NodeJS.ErrnoException).code}`)
+    )
+      throw error;
+  }
 }
 
 async function tail(path: string, bytes: number): Promise<string> {

@@ -6,8 +6,8 @@
  */
 
 import { ARRAY_INDEX_VARIABLE } from "@dekuper/project/slurm";
-import { curveNamed, type MetricPoint, thinned } from "@dekuper/protocol";
-import { defaultMetricOf, type MetricGoal, readGoal, spellingsOf } from "./metric-goal.ts";
+import { curveNamed, isTrainingLoss, type MetricPoint, spellingsOf, thinned } from "@dekuper/protocol";
+import { defaultMetricOf, type MetricGoal, readGoal } from "./metric-goal.ts";
 import { COMMAND_KEY, type TrialValues } from "./trials.ts";
 
 type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
@@ -168,6 +168,6 @@ function hasDiverged(figures: Curves, metric: string): boolean {
   return [...figures].some(
     ([name, points]) =>
       !points.slice(-1).every(hasValue) &&
-      (name === metric || /^(train\W?_?)?loss$/i.test(name) || (/loss/i.test(name) && points.some(hasValue))),
+      (name === metric || isTrainingLoss(name) || (/loss/i.test(name) && points.some(hasValue))),
   );
 }

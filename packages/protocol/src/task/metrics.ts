@@ -1,4 +1,4 @@
-import { type Curves, groupIntoCurves, parsePythonJson, samplesFromRow } from "./curves/curves.ts";
+import { type Curves, groupIntoCurves, parsePythonJson, reportRow } from "./curves/curves.ts";
 
 export type { MetricPoint } from "./curves/curves.ts";
 
@@ -10,5 +10,7 @@ export const METRICS_FILE = "metrics.jsonl";
  * writes a step again after a restart, the newer line counts. Other lines are ignored.
  */
 export function readMetrics(text: string): Curves {
-  return groupIntoCurves(text.split("\n").flatMap((line) => samplesFromRow(parsePythonJson(line))));
+  return groupIntoCurves((onPoint) => {
+    for (const line of text.split("\n")) reportRow(parsePythonJson(line), onPoint);
+  });
 }

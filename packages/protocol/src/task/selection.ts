@@ -35,7 +35,7 @@ export function selectedPath(
  * Matches a glob like Hugging Face's `allow_patterns`, where `*` also matches slashes. It never backtracks beyond the last
  * `*`.
  */
-function matchesGlob(pattern: string, text: string): boolean {
+export function matchesGlob(pattern: string, text: string): boolean {
   const plain = pattern.replaceAll("**/", "*");
   let [at, star, retry] = [0, -1, 0];
   for (let read = 0; read < text.length;) {

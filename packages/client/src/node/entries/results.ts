@@ -1,3 +1,4 @@
 export { ensureHubRepository } from "../hub-results.ts";
+export { plainFolderSink } from "../plain-folder-sink.ts";
 export { openWithReceipt } from "../receipt-files.ts";
 export { metricsOnDisk } from "../saved-output.ts";

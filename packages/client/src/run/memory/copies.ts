@@ -1,13 +1,15 @@
-import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, type Digest, isTableFile, mayHoldMetrics, type RunStatus } from "@dekuper/protocol";
 import type { CheckpointStore, StoredCheckpoint } from "../../data/checkpoint.ts";
 import { type MemorySink, memorySink, OUTPUT_PREFIX, type ResultSink } from "../../data/sink.ts";
 import { backedUpCheckpoints } from "../backup/checkpoints.ts";
 import { backedUpOutput } from "../backup/output.ts";
 import type { Backup } from "../backup/storage.ts";
-import { mayHoldMetrics } from "../read/metrics.ts";
 
 /** The maximum size of one run's files that a page keeps in memory. A backup on disk is limited only by the quota. */
 export const MAX_COPY_BYTES = 256 * 2 ** 20;
+
+/** The room for CSV files that are copied only because they may hold curves. Each may take half of what is left of it. */
+const MAX_TABLE_BYTES = 128 * 2 ** 20;
 
 /** An output file of a run. Its path is relative to `output/`. */
 export interface ListedFile {
@@ -56,7 +58,12 @@ type ListingSink = MemorySink & { listing(): readonly ListedFile[] };
 /** Returns a sink that lists all of a run's files. It stores metrics files, and other files only while `wantsAll` is true. */
 export function listingSink(wantsAll: () => boolean): ListingSink {
   const sink = memorySink();
-  const empty = () => ({ listing: [] as ListedFile[], room: MAX_COPY_BYTES, isWhole: true });
+  const empty = () => ({
+    listing: [] as ListedFile[],
+    room: MAX_COPY_BYTES,
+    tableRoom: MAX_TABLE_BYTES,
+    isWhole: true,
+  });
   let [shown, next] = [empty(), empty()];
   return {
     ...sink,
@@ -69,7 +76,12 @@ export function listingSink(wantsAll: () => boolean): ListingSink {
       const { size = 0 } = file;
       const path = file.path.slice(OUTPUT_PREFIX.length);
       if (file.path.startsWith(OUTPUT_PREFIX)) next.listing.push({ path, size });
-      const isTaken = size <= next.room && (wantsAll() || mayHoldMetrics(path));
+      // A data set must not crowd out the smaller files that do hold the curves.
+      const mayBeData = !wantsAll() && isTableFile(path) && !path.endsWith("metrics.csv");
+      const isTaken =
+        size <= Math.min(next.room, mayBeData ? next.tableRoom / 2 : size) &&
+        (wantsAll() || mayHoldMetrics(path));
+      next.tableRoom -= isTaken && mayBeData ? size : 0;
       next.isWhole &&= isTaken;
       next.room -= isTaken ? size : 0;
       return !isTaken || sink.has(file);

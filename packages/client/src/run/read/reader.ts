@@ -9,11 +9,15 @@
 import {
   type Alert,
   DekuperError,
+  type FoundCurves,
   isDekuperError,
+  isTableFile,
   jobRefOf,
   joinAlerts,
+  mayHoldMetrics,
   type RunNote,
   type RunStatus,
+  type SearchOptions,
 } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
@@ -21,6 +25,7 @@ import { fetchIncidents } from "../../data/fetch-incidents.ts";
 import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { acknowledgeResult, type SiteStatuses } from "../../data/final-checkpoint.ts";
+import { printable } from "../../data/layout.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
@@ -53,7 +58,7 @@ import { hasChanged } from "./changes.ts";
 import { type RunDetails, readDetails } from "./details.ts";
 import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
-import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
+import { type Metrics, outputInMemory, type SavedOutput, searchOutput } from "./metrics.ts";
 import { readStacks, type StacksOfWorker } from "./stacks.ts";
 import { readTraining, type Training } from "./training.ts";
 
@@ -75,6 +80,10 @@ interface SourceOptions extends Pick<LogOptions, "onWarning"> {
   readonly isLocalOnly?: boolean | undefined;
   /** True if the user has deleted the result's folder, so that only the providers have the log. */
   readonly isFolderMissing?: boolean | undefined;
+}
+
+interface CurveOptions extends SearchOptions, SourceOptions {
+  readonly fetchesFiles?: boolean | undefined;
 }
 
 export class RunReader {
@@ -242,10 +251,26 @@ export class RunReader {
     );
   }
 
-  /** Finds the curves in the local copy of the output, and in the log. */
-  async metrics(wanted: readonly string[] = [], options: SourceOptions = {}): Promise<Metrics> {
-    const output = this.#account.host.files.savedOutput ? this.#savedOutput() : await this.#metricsFiles();
-    return findMetrics({ ...output, log: () => this.#firstLog(options) }, wanted);
+  /**
+   * Finds the curves in the local copy of the output, and in the log. With `fetchesFiles`, the providers' files stand in for
+   * a copy that this machine lacks.
+   */
+  async curves(options: CurveOptions = {}): Promise<FoundCurves> {
+    const saved = this.#savedOutput();
+    const { isSuperseded, leases } = this.run;
+    const isFolderMissing =
+      options.fetchesFiles &&
+      !isSuperseded &&
+      leases.length > 0 &&
+      (await saved.paths()).length === 0 &&
+      !(await saved.log?.(1));
+    const output =
+      isFolderMissing || !this.#account.host.files.savedOutput ? await this.#metricsFiles(options) : saved;
+    return searchOutput({ ...output, log: () => this.#firstLog({ isFolderMissing, ...options }) }, options);
+  }
+
+  async metrics(wanted: readonly string[] = [], options: CurveOptions = {}): Promise<Metrics> {
+    return (await this.curves({ ...options, wanted })).curves;
   }
 
   async advice(kind: EndKind | undefined, options: SourceOptions = {}): Promise<Advice | undefined> {
@@ -357,11 +382,22 @@ export class RunReader {
   }
 
   /** Downloads only the files that may hold curves, for a host that has no result folders. */
-  async #metricsFiles(): Promise<SavedOutput> {
+  async #metricsFiles({ fetchesFiles }: CurveOptions): Promise<SavedOutput> {
     requireNotSuperseded(this.run);
     const sink = listingSink(() => false);
     const status = await this.status();
     if (status !== undefined) await this.preview(status, sink);
+    const large = sink
+      .listing()
+      .find(({ path }) => mayHoldMetrics(path) && !isTableFile(path) && !sink.files.has(path));
+    if (fetchesFiles && large !== undefined)
+      throw new DekuperError(
+        "WRONG_STATE",
+        `${printable(large.path)} is too large to read from the provider.`,
+        {
+          hint: `Download it first, with \`dekuper fetch ${shortIdOf(this.run)}\`.`,
+        },
+      );
     return outputInMemory(sink.files);
   }
 

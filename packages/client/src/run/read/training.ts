@@ -1,6 +1,6 @@
 /** Presents a run together with the runs that it resumes as one training: one curve, one cost, and the settings that changed. */
 
-import { formatBytes, isDekuperError, type RunNote, thinned } from "@dekuper/protocol";
+import { type FoundCurves, formatBytes, isDekuperError, type RunNote, thinned } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { Account } from "../account.ts";
@@ -166,11 +166,26 @@ export function joinMetrics(
   later: Metrics,
   mostPoints = Number.POSITIVE_INFINITY,
 ): Metrics {
-  const start = later.get(mainMetricName(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
   const curves = [...new Set([...later.keys(), ...earlier.keys()])].map((name) => {
-    const own = later.get(name) ?? [];
-    const before = (earlier.get(name) ?? []).filter(({ step }) => step < (own[0]?.step ?? start));
+    const [own, start] = [later.get(name) ?? [], startOf(later, name)];
+    const before = (earlier.get(name) ?? []).filter(({ step }) => step < start);
     return [name, before.length === 0 ? own : [...thinned(before, mostPoints), ...own]] as const;
   });
   return new Map(curves.filter(([, points]) => points.length > 0));
 }
+
+/** Returns the step from which some metrics replace an earlier curve. */
+const startOf = (later: Metrics, name: string): number =>
+  (later.get(name) ?? later.get(mainMetricName(later) ?? ""))?.[0]?.step ?? Number.POSITIVE_INFINITY;
+
+/** Like `joinMetrics`, for curves whose points can all be read. */
+export const joinFoundCurves = (earlier: FoundCurves, later: FoundCurves): FoundCurves => ({
+  curves: joinMetrics(earlier.curves, later.curves),
+  pointsOf: (names) => async (onPoint) => {
+    const starts = new Map(names.map((name) => [name, startOf(later.curves, name)]));
+    await earlier.pointsOf(names)((name, step, value) => {
+      if (step < (starts.get(name) as number)) onPoint(name, step, value);
+    });
+    await later.pointsOf(names)(onPoint);
+  },
+});

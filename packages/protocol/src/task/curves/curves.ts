@@ -7,20 +7,17 @@ export interface MetricPoint {
 /** Training curves, keyed by metric name. */
 export type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
 
-export type MetricSample = readonly [name: string, step: unknown, value: unknown];
+export type OnPoint = (name: string, step: number, value: number) => void;
 
-/**
- * Groups samples into curves, in order of first appearance. If a step repeats, the later value wins. Non-numeric samples
- * are dropped.
- */
-export function groupIntoCurves(figures: Iterable<MetricSample>): Curves {
+/** Names are printed to terminals, so they have no control characters. */
+export const isMetricName = (name: string): boolean => /^\P{C}{0,256}$/u.test(name);
+
+/** Collects all points that `report` gives into curves, in order of first appearance. If a step repeats, the later value wins. */
+export function groupIntoCurves(report: (onPoint: OnPoint) => void): Curves {
   const curves = new Map<string, Map<number, number>>();
-  for (const [name, step, given] of figures) {
-    const value = typeof given === "string" ? parseNonFinite(given) : given;
-    // Reject control characters, because metric names are printed to terminals.
-    if (!Number.isFinite(step) || typeof value !== "number" || !/^\P{C}*$/u.test(name)) continue;
-    curves.set(name, (curves.get(name) ?? new Map()).set(step, value));
-  }
+  report((name, step, value) => {
+    if (isMetricName(name)) curves.set(name, (curves.get(name) ?? new Map()).set(step, value));
+  });
   return new Map(
     [...curves].map(([name, curve]) => [
       name,
@@ -29,29 +26,39 @@ export function groupIntoCurves(figures: Iterable<MetricSample>): Curves {
   );
 }
 
-/** Downsamples a curve to about `most` points. It keeps both ends, and the minimum and maximum of each equal range of steps. */
+/**
+ * Downsamples a curve to about `most` points. It keeps both ends, the minimum and maximum of each equal range of steps, and
+ * the step since which the curve has been NaN or infinite.
+ */
 export function thinned<Point extends MetricPoint>(points: readonly Point[], most: number): readonly Point[] {
   const [first, last] = [points[0], points.at(-1)];
   if (points.length <= most || first === undefined || last === undefined) return points;
   const width = (2 * (last.step - first.step) * (1 + 1 / points.length)) / most;
-  const stretches = new Map<number, [lowest: Point, highest: Point]>();
+  const stretches = new Map<number, { lowest: Point; highest: Point }>();
   for (const point of points) {
     if (!Number.isFinite(point.value)) continue;
     const at = Math.floor((point.step - first.step) / width);
-    const [lowest, highest] = stretches.get(at) ?? [point, point];
-    stretches.set(at, [
-      point.value < lowest.value ? point : lowest,
-      point.value > highest.value ? point : highest,
-    ]);
+    const stretch = stretches.get(at);
+    if (stretch === undefined) stretches.set(at, { lowest: point, highest: point });
+    else if (point.value < stretch.lowest.value) stretch.lowest = point;
+    else if (point.value > stretch.highest.value) stretch.highest = point;
   }
-  const kept = new Set([first, last, ...[...stretches.values()].flat()]);
+  const lastFinite = points.findLastIndex(({ value }) => Number.isFinite(value));
+  const kept = new Set([first, last, points[lastFinite], points[lastFinite + 1]]);
+  for (const { lowest, highest } of stretches.values()) kept.add(lowest).add(highest);
   return points.filter((point) => kept.has(point));
 }
 
-/** Turns a row such as `{ step: 10, loss: 1.25 }` into one sample per metric. */
-export function samplesFromRow(row: unknown): MetricSample[] {
-  const { step, ...values } = Object(row) as Record<string, unknown>;
-  return Object.entries(values).map(([name, value]) => [name, step, value]);
+/** Reports the numbers in a row such as `{ step: 10, loss: 1.25 }`. */
+export function reportRow(row: unknown, onPoint: OnPoint): void {
+  const values: Record<string, unknown> = Object(row);
+  const { step } = values;
+  if (typeof step !== "number" || !Number.isFinite(step)) return;
+  for (const name of Object.keys(values)) {
+    const given = values[name];
+    const value = typeof given === "string" ? parseNonFinite(given) : given;
+    if (name !== "step" && typeof value === "number") onPoint(name, step, value);
+  }
 }
 
 /** Reads `nan`, `-inf` or `Infinity`. */

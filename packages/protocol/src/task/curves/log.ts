@@ -1,5 +1,14 @@
 import { tokenizeLogLine } from "../log-counters.ts";
-import { type MetricPoint, type MetricSample, parsePythonNumber, thinned } from "./curves.ts";
+import {
+  type Curves,
+  groupIntoCurves,
+  type MetricPoint,
+  type OnPoint,
+  parsePythonNumber,
+  thinned,
+} from "./curves.ts";
+import { tidyCurves } from "./libraries.ts";
+import { isResultName } from "./metric-names.ts";
 
 const FLOAT_PATTERN = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
 const DATA_SPLIT_PATTERN = "(train|val|eval|test)[a-z]{0,8}";
@@ -22,6 +31,8 @@ const IGNORED_NAME_PATTERN = new RegExp(
 );
 /** Maximum number of automatically discovered curves. */
 const MAX_DISCOVERED_METRICS = 64;
+/** Maximum number of different names to consider as results. */
+const MAX_NAMES = 10_000;
 
 /**
  * Builds a pattern for one metric, as in `acc 0.9`, `'val_acc': 0.9` or `acc=tensor(0.9)`. It captures the data split and
@@ -73,9 +84,9 @@ class CurveBuilder {
     return this.#points.length === 1;
   }
 
-  figures(name: string): MetricSample[] {
+  report(name: string, onPoint: OnPoint): void {
     const hasSteps = !this.#beginsAgain && 2 * this.#withSteps > (this.#points.at(-1)?.step ?? 0);
-    return this.#points.map(({ step, named, value }) => [name, hasSteps ? named : step, value]);
+    for (const { step, named, value } of this.#points) onPoint(name, hasSteps ? named : step, value);
   }
 }
 
@@ -121,13 +132,17 @@ export class LogCurves {
       add(this.#others, name, parsePythonNumber(text) as number);
   }
 
-  /** Returns all samples. A discovered metric needs at least two values, because a number printed once is probably a setting. */
-  figures(): MetricSample[] {
-    const others = [...this.#others]
-      .filter(([name]) => !this.#losses.has(name.toLowerCase()))
-      .map(([name, curve]) => curve.figures(name))
-      .filter(({ length }) => this.#patterns !== undefined || length > 1);
-    return [...[...this.#losses].map(([name, curve]) => curve.figures(name)), ...others].flat();
+  /** Reports all points. A discovered metric needs at least two values, because a number printed once is probably a setting. */
+  report(onPoint: OnPoint): void {
+    for (const [name, curve] of this.#losses) curve.report(name, onPoint);
+    for (const [name, curve] of this.#others)
+      if (!this.#losses.has(name.toLowerCase()) && (this.#patterns !== undefined || !curve.isPoint))
+        curve.report(name, onPoint);
+  }
+
+  /** Returns the curves so far, with the losses first. */
+  figures(): Curves {
+    return tidyCurves(groupIntoCurves((onPoint) => this.report(onPoint)));
   }
 
   *#othersIn(line: string): Generator<readonly [name: string, value: string | undefined]> {
@@ -150,8 +165,32 @@ export class LogCurves {
 }
 
 /** Extracts the losses and the `wanted` metrics from a log. Without `wanted`, it extracts all metrics. */
-export function parseLogMetrics(log: string, wanted?: readonly string[]): MetricSample[] {
+export function parseLogMetrics(log: string, onPoint: OnPoint, wanted?: readonly string[]): void {
   const curves = new LogCurves(wanted);
-  for (const line of log.split(/[\r\n]/)) curves.read(line);
-  return curves.figures();
+  for (const [line] of log.matchAll(/[^\r\n]+/g)) curves.read(line);
+  curves.report(onPoint);
+}
+
+/**
+ * Extracts what a job prints as its results, perhaps only once, such as `Test accuracy: 0.5`, and numbers the values. With
+ * `takesAnyName`, an unknown name counts too if its line has nothing but names and values.
+ */
+export function parseLogResults(log: string, onPoint: OnPoint, takesAnyName: boolean): void {
+  const metrics = new Map<string, { readonly isResult: boolean; count: number }>();
+  for (const [whole] of log.matchAll(/[^\r\n]+/g)) {
+    const line = whole.slice(0, MAX_LINE_LENGTH);
+    const isBare = takesAnyName && !/\p{L}/u.test(line.replace(NAME_VALUE_PATTERN, ""));
+    for (const [, dataSet, word = "", assigned, spaced] of line.matchAll(NAME_VALUE_PATTERN)) {
+      const [name, text = ""] = [qualifiedMetricName(dataSet, word), assigned ?? spaced];
+      if (IGNORED_NAME_PATTERN.test(word) || (metrics.size >= MAX_NAMES && !metrics.has(name))) continue;
+      const metric = metrics.get(name) ?? {
+        isResult: isResultName(name) && (takesAnyName || !/loss/i.test(name)),
+        count: 0,
+      };
+      metrics.set(name, metric);
+      // A whole number is more often a setting, as in `precision: 16`.
+      if (isBare || (metric.isResult && /\D/.test(text)))
+        onPoint(name, ++metric.count, parsePythonNumber(text) as number);
+    }
+  }
 }

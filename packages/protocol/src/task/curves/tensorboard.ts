@@ -1,20 +1,37 @@
-import type { MetricSample } from "./curves.ts";
+import { concatBytes } from "@noble/hashes/utils.js";
+import type { OnPoint } from "./curves.ts";
+import { MAX_RECORD_LENGTH, type OpenFile, piecesOf } from "./file-content.ts";
 
 /** TFRecord framing: a length and a checksum precede each record, and another checksum follows it. */
 const [HEAD_BYTES, TAIL_BYTES] = [12, 4];
 const [FLOAT, DOUBLE] = [1, 2];
 
 /** Reads the scalars from a TensorBoard event file. A truncated last record is ignored. */
-export function* parseTensorBoardMetrics(file: Uint8Array): Generator<MetricSample> {
-  for (let at = 0; at + HEAD_BYTES <= file.length;) {
-    const end = at + HEAD_BYTES + toDataView(file).getUint32(at, true);
-    if (end > file.length) return;
-    // Event { 2: step, 5: Summary { 1: Value { 1: tag, 2: simple_value, 8: tensor } } }
-    const event = decodeProtobuf(file.subarray(at + HEAD_BYTES, end));
-    for (const summary of messageFields(event, 5))
-      for (const value of messageFields(summary, 1))
-        yield [new TextDecoder().decode(bytesField(value, 1)), numberField(event, 2) ?? 0, scalarOf(value)];
-    at = end + TAIL_BYTES;
+export async function readTensorBoard(open: OpenFile, onPoint: OnPoint): Promise<void> {
+  const decoder = new TextDecoder();
+  let rest: Uint8Array = new Uint8Array();
+  /** Where the next record begins, counted from the start of `rest`. It lies beyond its end while a record is skipped. */
+  let at = 0;
+  for await (const piece of piecesOf(open)) {
+    const bytes = rest.length === 0 ? piece : concatBytes(rest, piece);
+    while (at + HEAD_BYTES <= bytes.length) {
+      const length = toDataView(bytes).getUint32(at, true);
+      const end = at + HEAD_BYTES + length;
+      if (length <= MAX_RECORD_LENGTH) {
+        if (end > bytes.length) break;
+        // Event { 2: step, 5: Summary { 1: Value { 1: tag, 2: simple_value, 8: tensor } } }
+        const event = decodeProtobuf(bytes.subarray(at + HEAD_BYTES, end));
+        const step = numberField(event, 2) ?? 0;
+        for (const value of messageFields(event, 5).flatMap((summary) => messageFields(summary, 1))) {
+          const scalar = scalarOf(value);
+          if (scalar !== undefined && Number.isFinite(step))
+            onPoint(decoder.decode(bytesField(value, 1)), step, scalar);
+        }
+      }
+      at = end + TAIL_BYTES;
+    }
+    rest = bytes.subarray(at);
+    at = Math.max(0, at - bytes.length);
   }
 }
 

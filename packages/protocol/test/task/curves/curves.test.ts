@@ -2,19 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { findCurves, LogCurves, tidyCurves } from "../../../src/index.ts";
-
-async function curves(files: Record<string, string | Uint8Array>, log = "", wanted: string[] = []) {
-  const found = await findCurves(
-    Object.keys(files),
-    async (path) => Buffer.from(files[path] ?? ""),
-    async () => log,
-    { wanted },
-  );
-  return [...found].map(
-    ([name, points]) => `${name} ${points.map(({ step, value }) => `${step}:${value}`).join(" ")}`,
-  );
-}
+import { LogCurves } from "../../../src/index.ts";
+import { curves } from "./found.ts";
 
 describe("the curves of a script that knows nothing of Dekuper", () => {
   it("come from Trainer's newest state, the loss first", async () => {
@@ -55,6 +44,38 @@ describe("the curves of a script that knows nothing of Dekuper", () => {
     for (let at = 0; at < events.length; at++) assert.ok((await read(events.with(at, 255))).length <= 4);
   });
 
+  it("keep the events of different folders apart, unless the folders are a run's attempts", async () => {
+    const events = readFileSync(join(import.meta.dirname, "../../vectors", "tensorboard.events"));
+    const namesIn = async (...folders: string[]) =>
+      (await curves(Object.fromEntries(folders.map((folder) => [`${folder}/events.out.tfevents.1`, events]))))
+        .map((curve) => curve.split(" ")[0])
+        .filter((name) => name?.endsWith("lr"));
+    assert.deepEqual(await namesIn("logs/train", "logs/validation"), ["train/lr", "validation/lr"]);
+    assert.deepEqual(await namesIn("runs/Jan31_23-59-01_a", "runs/Feb01_00-10-00_a"), ["lr"]);
+  });
+
+  it("come from files of many pieces, and from after an image or an endless line", async () => {
+    const events = readFileSync(join(import.meta.dirname, "../../vectors", "tensorboard.events"));
+    const image = Buffer.alloc(3_000_016);
+    image.writeUInt32LE(3_000_000);
+    assert.equal((await curves({ "events.out.tfevents.1": Buffer.concat([image, events]) })).length, 2);
+    const lines = `{"step": 1, "loss": 2, "text": "${"x".repeat(3e6)}"}\n{"step": 2, "loss": 1}`;
+    assert.deepEqual(await curves({ "metrics.jsonl": lines }), ["loss 2:1"]);
+    const log_history = Array.from({ length: 5_000 }, (_, step) => ({ step, loss: 1, per: { "}": "{" } }));
+    const [loss = ""] = await curves({ "trainer_state.json": JSON.stringify({ log_history }, null, 2) });
+    assert.equal(loss.split(" ").length, 5_001);
+  });
+
+  it("are the results that it printed once, if it has no others", async () => {
+    const log = "top_p 0.9 precision: 16\nDownloading torch 10.5 MB\nFinal test accuracy: 0.5\nkl 0.25";
+    assert.deepEqual(await curves({}, log), ["test_accuracy 1:0.5"]);
+    assert.deepEqual(await curves({}, `loss 2.0\n${log}`), ["loss 1:2"]);
+    assert.deepEqual((await curves({}, `loss 2.0\n${log}`, [], true)).slice(-2), [
+      "test_accuracy 1:0.5",
+      "kl 1:0.25",
+    ]);
+  });
+
   it("keep what a diverged training writes", async () => {
     const rows = '{"step": 1, "loss": NaN, "note": "a NaN"}, {"step": 2, "loss": 0.0, "grad_norm": Infinity}';
     assert.deepEqual(await curves({ "trainer_state.json": `{"log_history": [${rows}]}` }), [
@@ -71,11 +92,12 @@ describe("the curves of a script that knows nothing of Dekuper", () => {
 
   it("come from further sources until there is a loss, and each metric that is asked for", async () => {
     const log = "step 5 loss 0.5 val acc 0.9 acc5 0.99 | 'mAP@.5': 1";
-    assert.deepEqual(await curves({ "metrics.csv": "step,lr\n5,1" }, log), ["lr 5:1", "loss 5:0.5"]);
+    assert.deepEqual(await curves({ "metrics.csv": "step,lr\n5,1" }, log), ["loss 5:0.5", "lr 5:1"]);
     assert.deepEqual(await curves({ "metrics.csv": "step,loss\n5,2" }, log, ["acc", "mAP@.5", "f1"]), [
       "loss 5:2",
       "val_acc 5:0.9",
       "mAP@.5 5:1",
+      "acc5 1:0.99",
     ]);
   });
 
@@ -103,7 +125,7 @@ describe("all metrics of a log", () => {
   function found(lines: Iterable<string>, most?: number) {
     const log = new LogCurves(undefined, most);
     for (const line of lines) log.read(line);
-    return { curves: tidyCurves(log.figures()), progress: log.progress };
+    return { curves: log.figures(), progress: log.progress };
   }
   const namesIn = (line: string) => [...found([line, line.replace("10", "20")]).curves.keys()];
 
