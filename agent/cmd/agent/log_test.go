@@ -19,7 +19,7 @@ func TestOutputWithoutNewlineShowsAtOnce(t *testing.T) {
 func TestLogKeepsHeadAndTail(t *testing.T) {
 	const mib = 1 << 20
 	p := startPod(t)
-	p.start(1, `echo begin; head -c 20971520 /dev/zero; echo Traceback`, nil)
+	p.start(1, `echo begin; head -c 71303168 /dev/zero; echo Traceback`, nil)
 	p.end()
 
 	read := func(path string) (offset, text string) {
@@ -33,10 +33,10 @@ func TestLogKeepsHeadAndTail(t *testing.T) {
 	equal(t, "bytes of the head", len(head), 8*mib)
 	equal(t, "first words", strings.HasPrefix(head, "begin\n"), true)
 	offset, tail := read("/log?follow=true&offset=8388608")
-	equal(t, "offset after the gap", offset, "12582928") // 20 MiB and 16 bytes, less 8 MiB.
-	equal(t, "bytes of the tail", len(tail), 8*mib)
+	equal(t, "offset after the gap", offset, "12582928") // 68 MiB and 16 bytes, less 56 MiB.
+	equal(t, "bytes of the tail", len(tail), 56*mib)
 	equal(t, "last words", strings.HasSuffix(tail, "Traceback\n"), true)
-	_, last := read("/log?offset=20971526")
+	_, last := read("/log?offset=71303174")
 	equal(t, "from an offset on", last, "Traceback\n")
 }
 

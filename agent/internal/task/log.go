@@ -5,28 +5,35 @@ import (
 	"time"
 )
 
-// Bytes that the log keeps from its beginning, and as many from its end.
-const logKeeps = 8 << 20
+// The log keeps as much as the daemon does, so that a burst loses nothing, however slowly it is read.
+const (
+	logKeeps     = 8 << 20 // Bytes from its beginning.
+	logBlock     = 1 << 20
+	logTailKeeps = 56 * logBlock // Bytes from its end.
+)
 
 // Log is what the commands of all attempts wrote. Offsets count from the first byte that was ever written.
 type Log struct {
 	News      News
 	lock      sync.Mutex
-	head      []byte // The first bytes.
-	tail      []byte // The last bytes, up to twice as many as it keeps, so that they seldom move.
+	head      []byte                          // The first bytes.
+	tail      [logTailKeeps / logBlock][]byte // A ring of the last bytes, whose blocks are allocated when they are needed.
 	written   int64
 	writtenAt time.Time
 }
 
 func (l *Log) Write(text []byte) (int, error) {
 	l.lock.Lock()
-	if l.written += int64(len(text)); len(text) > 0 {
+	if len(text) > 0 {
 		l.writtenAt = time.Now()
 	}
 	room := min(logKeeps-len(l.head), len(text))
 	l.head = append(l.head, text[:room]...)
-	if l.tail = append(l.tail, text[room:]...); len(l.tail) > 2*logKeeps {
-		l.tail = l.tail[:copy(l.tail, l.tail[len(l.tail)-logKeeps:])]
+	l.written += int64(room)
+	for rest := text[room:]; len(rest) > 0; {
+		length := copy(l.blockFrom(l.written), rest)
+		l.written += int64(length)
+		rest = rest[length:]
 	}
 	l.lock.Unlock()
 	l.News.tell()
@@ -54,7 +61,8 @@ func (l *Log) WrittenAt() time.Time {
 func (l *Log) clear() {
 	l.lock.Lock()
 	defer l.lock.Unlock()
-	l.head, l.tail, l.written = nil, nil, 0
+	l.head, l.written = nil, 0
+	clear(l.tail[:])
 }
 
 func (l *Log) size() int64 {
@@ -86,7 +94,21 @@ func (l *Log) Read(offset int64, into []byte) (length int, inGap bool) {
 	if offset > l.written { // The reader is of the log before.
 		return 0, true
 	}
-	return copy(into, l.tail[int64(len(l.tail))-(l.written-offset):]), false
+	into = into[:min(int64(len(into)), l.written-offset)]
+	for length < len(into) {
+		length += copy(into[length:], l.blockFrom(offset+int64(length)))
+	}
+	return length, false
 }
 
-func (l *Log) tailBegins() int64 { return max(l.written-logKeeps, int64(len(l.head))) }
+// blockFrom returns the ring from an offset after the head to the end of that offset's block.
+func (l *Log) blockFrom(offset int64) []byte {
+	at := (offset - logKeeps) % logTailKeeps
+	block := &l.tail[at/logBlock]
+	if *block == nil {
+		*block = make([]byte, logBlock)
+	}
+	return (*block)[at%logBlock:]
+}
+
+func (l *Log) tailBegins() int64 { return max(l.written-logTailKeeps, int64(len(l.head))) }

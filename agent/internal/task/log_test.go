@@ -6,7 +6,7 @@ import (
 )
 
 func TestLogReadsBackWhateverTheSizeOfWrites(t *testing.T) {
-	for _, size := range []int{1000, logKeeps, logKeeps + 1, 3*logKeeps + 12345} {
+	for _, size := range []int{1000, logKeeps, logKeeps + 1, logKeeps + logTailKeeps, 2*logTailKeeps + 12345} {
 		text := bytes.Repeat([]byte("all but a power of two"), size/22+1)[:size]
 		log := &Log{}
 		for rest := text; len(rest) > 0; {
@@ -27,7 +27,7 @@ func TestLogReadsBackWhateverTheSizeOfWrites(t *testing.T) {
 			if !bytes.Equal(got, text[from:from+int64(len(got))]) {
 				t.Errorf("%d bytes, read from %d: wrong bytes", size, from)
 			}
-			if from >= logKeeps && from+int64(len(got)) != int64(size) {
+			if (from >= logKeeps || size <= 64<<20) && from+int64(len(got)) != int64(size) {
 				t.Errorf("%d bytes, read from %d: ends after %d", size, from, len(got))
 			}
 		}
@@ -36,7 +36,7 @@ func TestLogReadsBackWhateverTheSizeOfWrites(t *testing.T) {
 
 func TestLogEndsAReaderThatFellBehind(t *testing.T) {
 	log := &Log{}
-	log.Write(make([]byte, 2*logKeeps+100))
+	log.Write(make([]byte, logKeeps+logTailKeeps+100))
 	if _, inGap := log.Read(logKeeps+50, make([]byte, 10)); !inGap {
 		t.Error("a read from the gap goes on")
 	}

@@ -104,3 +104,7 @@ export class MergedLog {
 function applyCarriageReturns(line: string): string {
   return line.split("\r").findLast((state) => state !== "") ?? "";
 }
+
+/** Returns the line that stands for the dropped middle of a long log, as in a result's log. It keeps two half lines apart. */
+export const gapMarkerOf = (bytes: number): Uint8Array =>
+  Buffer.from(`\n[${bytes} bytes of the log are left out here]\n`);

@@ -13,7 +13,7 @@ import type { CommandContext } from "../context/context.ts";
 import { formatBytes } from "../output/format.ts";
 import { createLogEventPrinter } from "../output/log-events.ts";
 import { createLogSanitizer } from "../output/log-filter.ts";
-import { createMergedLog } from "../output/merged-log.ts";
+import { createMergedLog, gapMarkerOf } from "../output/merged-log.ts";
 
 const PHASE_LABELS: Readonly<Record<RunPhase, string>> = {
   waiting: "starting the command",
@@ -94,9 +94,11 @@ export class Reporter {
       case "log":
         return this.#showLog(event.rank, event.bytes);
       case "gap":
-        return this.#note(
-          `The log of worker-${event.rank} is very long: ${formatBytes(event.bytes)} are missing here.`,
-        );
+        return out.json
+          ? this.#note(
+              `The log of worker-${event.rank} is very long: ${formatBytes(event.bytes)} are missing here.`,
+            )
+          : this.#showLog(event.rank, gapMarkerOf(event.bytes));
       case "replaced":
         return event.isMoved ? this.#note(describeMove(event.run, event.site)) : undefined;
       case "over":

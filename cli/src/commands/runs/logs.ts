@@ -1,10 +1,9 @@
 import type { RunReader } from "@dekuper/client/internal/progress";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
-import { formatBytes } from "../../output/format.ts";
 import { createLogEventPrinter } from "../../output/log-events.ts";
 import { createLogSanitizer } from "../../output/log-filter.ts";
-import { createMergedLog } from "../../output/merged-log.ts";
+import { createMergedLog, gapMarkerOf } from "../../output/merged-log.ts";
 import { orGroup } from "../../runs/find-group.ts";
 import { findLaunchedRun, runNameOrId } from "../../runs/find-run.ts";
 import { readLogTail } from "../../runs/log-tail.ts";
@@ -43,11 +42,8 @@ const runLogs: Handler<LogsOptions> = async (
     tail === "all" ? readAll : (...args) => readLogTail(readAll, Number(tail), ...args);
   await read({ ranks, follow, onWarning: (message) => out.warn(message) }, async (event) => {
     progress.clear(); // From here on, only the log writes to the terminal.
-    if (event.kind === "gap") {
-      merged.clear();
-      return out.json ? undefined : out.warn(describeGap(event.rank, event.bytes));
-    }
-    const { rank, bytes } = event;
+    const { rank } = event;
+    const bytes = event.kind === "gap" ? gapMarkerOf(event.bytes) : event.bytes;
     if (out.hasEvents) asEvent(rank, bytes);
     else if (out.json) collected[ranks.indexOf(rank)]?.push(bytes);
     else if (ranks.length === 1) stdout.write(shown(rank, bytes));
@@ -70,6 +66,3 @@ const runLogs: Handler<LogsOptions> = async (
 
 /** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers, or of a sweep's trials. */
 export const logs = orGroup(runLogs, groupLogs);
-
-const describeGap = (rank: number, bytes: number) =>
-  `The log of worker-${rank} is very long: ${formatBytes(bytes)} from its middle are missing.`;

@@ -1,7 +1,7 @@
 import { poll } from "@dekuper/client/internal/time";
 import { isDekuperError } from "@dekuper/protocol";
 import { createLogSanitizer } from "../../output/log-filter.ts";
-import { MergedLog } from "../../output/merged-log.ts";
+import { gapMarkerOf, MergedLog } from "../../output/merged-log.ts";
 import { type GroupHandler, groupName } from "../../runs/find-group.ts";
 import { readLogTail } from "../../runs/log-tail.ts";
 import { rememberOutputFiles } from "../../task/own-files.ts";
@@ -55,12 +55,12 @@ export const groupLogs: GroupHandler<LogsOptions> = async (context, group, _, op
     const read: typeof readAll = tail === "all" ? readAll : (...args) => readLogTail(readAll, lines, ...args);
     await read({ ranks, follow, onWarning: (message) => out.warn(`${name}: ${message}`) }, async (event) => {
       progress.clear();
-      if (event.kind === "gap") return out.warn(`${name}: The middle of a very long log is missing.`);
+      const bytes = event.kind === "gap" ? gapMarkerOf(event.bytes) : event.bytes;
       const own = texts[ranks.indexOf(event.rank)] as (typeof texts)[number];
-      const decode = (): string => own.decoder.decode(event.bytes, { stream: true });
+      const decode = (): string => own.decoder.decode(bytes, { stream: true });
       if (out.hasEvents) out.event("log", { name, worker: event.rank, text: decode() });
       else if (out.json) own.log += decode();
-      else merged.write(event.rank, shown(event.rank, event.bytes));
+      else merged.write(event.rank, shown(event.rank, bytes));
       if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once("drain", resolve));
     });
     merged.end();

@@ -9,13 +9,13 @@ export interface ContainerResources {
 
 /**
  * The resources of the agent's sidecar, on top of what was ordered. It requests no CPU, because it mostly works while the
- * task does not, and encrypts chunks on idle cores. It holds a 16 MiB log and a few 8 MiB chunks in memory. Its limits
- * grow with the order: see `sidecarLimitsOf`.
+ * task does not, and encrypts chunks on idle cores. It holds up to 64 MiB of log and a few 8 MiB chunks in memory. Its
+ * limits grow with the order: see `sidecarLimitsOf`.
  */
 export const sidecarResources = {
   cpuLimitMillis: 4_000,
   memoryMiB: 64,
-  memoryLimitMiB: 192,
+  memoryLimitMiB: 232,
   storageMiB: 32,
 } as const;
 
