@@ -18,6 +18,10 @@ export const DEV_DEPLOYER: LocalAccount = {
 /** Anvil always opens a TCP port. This is loopback's broadcast address, which Linux lets it bind, and nobody connect to. */
 const UNREACHABLE = "127.255.255.255";
 
+/** The names of the chain's processes in a market's record. */
+export const CHAIN = "chain";
+export const CHAIN_PROXY = "chain proxy";
+
 /** Starts a local EVM chain that mines each transaction at once until `mineEverySecond` is called. */
 export async function startChain(options: {
   logFile: string;
@@ -36,24 +40,27 @@ export async function startChain(options: {
   mkdirSync(statesFolder, { recursive: true, mode: 0o700 });
   const { file, args } = anvil(port, resolve(statesFolder), isPrivate ? UNREACHABLE : undefined);
   const chain = startDetached({
-    name: "chain",
+    name: CHAIN,
     file,
     args: [...args, ...(isPrivate ? ["--ipc", IPC_SOCKET] : []), ...(options.args ?? [])],
     logFile,
     cwd: statesFolder,
   });
   options.onStarted(chain);
-  if (isPrivate) {
-    const program = { file: process.execPath, args: [join(import.meta.dirname, "private-rpc.ts")] };
-    // Other accounts can read a process's arguments, but not its environment.
-    const env = { RPC_URL: rpcUrl };
-    options.onStarted(startDetached({ ...program, name: "chain proxy", logFile, cwd: statesFolder, env }));
-  }
+  if (isPrivate) options.onStarted(startChainProxy(rpcUrl, logFile, statesFolder));
   await untilReady(chain, async () => (await rpc(rpcUrl, "eth_chainId", [])) === "0x7a69", {
     timeoutMs: 20_000,
     signal: options.signal,
   });
   return { rpcUrl };
+}
+
+/** Starts the process that serves a private chain at its secret URL. */
+export function startChainProxy(rpcUrl: string, logFile: string, statesFolder: string): DetachedProcess {
+  const program = { file: process.execPath, args: [join(import.meta.dirname, "private-rpc.ts")] };
+  // Other accounts can read a process's arguments, but not its environment.
+  const env = { RPC_URL: rpcUrl };
+  return startDetached({ ...program, name: CHAIN_PROXY, logFile, cwd: statesFolder, env });
 }
 
 /** Starts mining one block a second, like a fast L2, even without transactions. */

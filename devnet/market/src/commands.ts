@@ -17,6 +17,7 @@ import { stopNetwork } from "./down.ts";
 import { withLightFallback } from "./fallback.ts";
 import { type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
+import { restartEndedParts } from "./restart.ts";
 import { NetworkState, type SharedFolder } from "./state.ts";
 import { describe, warnOfOtherMarket } from "./status.ts";
 import { isShared, shareMarket, sudoUserOf } from "./sudo.ts";
@@ -32,7 +33,7 @@ interface PartOptions extends ModeFlags {
   readonly privateHost?: readonly string[];
 }
 
-/** `dekuper up`: starts the local network, or shows the one that runs. */
+/** `dekuper up`: starts the local network, or shows the one that runs, after restarting its parts that have ended. */
 export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, options) => {
   const plan = await planOf(context, options, true);
   const { state, progress } = plan;
@@ -40,7 +41,8 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
   if (isRunning) {
     requirePrivateHosts(state.load()?.providers ?? [], plan.hosts ?? {});
     requireMode(options, state.require().network.light);
-    progress.detail("this market runs already; to change it, run `dekuper down` first");
+    if (!(await restartEndedParts(state, progress, context.signal)))
+      progress.detail("this market runs already; to change it, run `dekuper down` first");
   } else {
     await withLightFallback(startNetwork, plan, options);
     if (context.signal.aborted) await stopNetwork(state, progress);

@@ -8,6 +8,8 @@ import { freePort } from "./ports.ts";
 import { stopProcess, untilReady } from "./processes.ts";
 import type { NetworkState } from "./state.ts";
 
+/** The name of the app's server in a market's record. */
+export const DAPP = "dapp";
 /** Longest time until the server answers, milliseconds. */
 const START_MS = 180_000;
 
@@ -35,7 +37,7 @@ export async function startDapp(
     true,
   );
   try {
-    state.update((record) => ({ ...record, processes: [...record.processes, server] }));
+    state.recordProcess(server);
   } catch (error) {
     // `dekuper down` has removed the market during the build.
     await stopProcess(server);
@@ -47,6 +49,23 @@ export async function startDapp(
   if (isLight) await admitConsumers(state, await appAccounts(state.require(), new URL(url).origin));
   await showMarket(signal);
   state.update((record) => ({ ...record, dappUrl: url }));
+}
+
+/** Serves the app again at the `link` that it had, because a browser keeps its runs under that origin. */
+export async function restartDapp(options: DappOptions, link: string | undefined): Promise<void> {
+  if (link === undefined) return startDapp(options);
+  const { state, signal } = options;
+  const { port, hash } = new URL(link);
+  const token = new URLSearchParams(hash.slice(1)).get("token") ?? undefined;
+  const { server, isReady } = await launchDapp(
+    state.networkFile,
+    state.path("dapp.log"),
+    token,
+    false,
+    Number(port),
+  );
+  state.recordProcess(server);
+  await isReady(signal);
 }
 
 /** Starts the app of a market that may already have runs. So a failure is only reported, and an interruption is none. */
@@ -63,12 +82,18 @@ export async function addDapp(options: DappOptions, start = startDapp): Promise<
  * Starts the server of the built dApp. `isReady` resolves when it answers. With a token, only its URL opens the network file.
  * With `isStarting`, it withholds that file until `showMarket` is called.
  */
-export async function launchDapp(networkFile: string, logFile: string, token?: string, isStarting = false) {
-  const port = await freePort();
+export async function launchDapp(
+  networkFile: string,
+  logFile: string,
+  token?: string,
+  isStarting = false,
+  wantedPort?: number,
+) {
+  const port = wantedPort ?? (await freePort());
   // `localhost` is ::1 too, where another account could listen at the same port and read the token.
   const url = token ? `http://127.0.0.1:${port}/#token=${token}` : `http://localhost:${port}`;
   const server = startDetached({
-    name: "dapp",
+    name: DAPP,
     file: process.execPath,
     args: [join(import.meta.dirname, "static-site.ts"), dappFolder, networkFile, String(port)],
     logFile,

@@ -98,7 +98,11 @@ interface DaemonOptions {
   readonly command?: string | undefined;
   /** Whether a failed self-test ends the wait too. Default: false. */
   readonly mayFailTest?: boolean;
+  /** Whether to wait only until the daemon answers, because its node may be drained or retired. Default: false. */
+  readonly mayBeUnready?: boolean;
 }
+
+export const daemonNameOf = ({ name }: Pick<LocalProvider, "name">): string => `${name} daemon`;
 
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */
 export async function startDaemon(
@@ -108,13 +112,14 @@ export async function startDaemon(
     signal,
     env = {},
     mayFailTest = false,
+    mayBeUnready = false,
     command = join(repositoryRoot, "cli/bin/dekuper.mjs"),
   }: DaemonOptions = {},
 ): Promise<void> {
   signal?.throwIfAborted();
   const { network } = state.require();
   const daemon = startDetached({
-    name: `${name} daemon`,
+    name: daemonNameOf({ name }),
     file: process.execPath,
     args: [
       "--disable-warning=ExperimentalWarning",
@@ -133,16 +138,14 @@ export async function startDaemon(
       ...env,
     },
   });
-  state.update((record) => ({
-    ...record,
-    processes: [...record.processes.filter((process) => process.name !== daemon.name), daemon],
-  }));
+  state.recordProcess(daemon);
   const market = createMarket({ network });
   const hasStarted = async () =>
     (mayFailTest && hasFailedTest(await statusAt(statusUrl))) || (await fetch(`${statusUrl}/readyz`)).ok;
   // A node registers even after a failed test, and only then can it be endorsed.
   const isSettled = async () => (await hasStarted()) && !(await market.node(operator.address)).isRetired;
-  await untilReady(daemon, isSettled, { timeoutMs: 300_000, signal });
+  const answers = async () => (await fetch(`${statusUrl}/status`)).ok;
+  await untilReady(daemon, mayBeUnready ? answers : isSettled, { timeoutMs: 300_000, signal });
 }
 
 /** The operator's keystore for the daemon; the owner's key beside it, for `dekuper node withdraw --key`. */

@@ -128,6 +128,14 @@ export class NetworkState {
     return this.save(change(record));
   }
 
+  /** Adds a process to the record, in place of an earlier one with its name. */
+  recordProcess(started: DetachedProcess): void {
+    this.update((record) => ({
+      ...record,
+      processes: [...record.processes.filter(({ name }) => name !== started.name), started],
+    }));
+  }
+
   /** Tells `dekuper start` that the parts are about to end on purpose. The file is empty, so this works on a full disk. */
   markStopping(): void {
     writeFileSync(this.path(STOPPING), "");

@@ -61,7 +61,7 @@ export function describe(state: NetworkState, nextSteps: readonly string[] = [])
         [{ title: "PART" }, { title: "STATE" }, { title: "LOG", wraps: true }],
         parts.map((part) => [
           part.name,
-          part.isRunning ? out.paint("green", "runs") : out.paint("red", "ended"),
+          part.isRunning ? out.paint("green", "running") : out.paint("red", "ended"),
           part.log,
         ]),
       );
@@ -73,7 +73,7 @@ export function describe(state: NetworkState, nextSteps: readonly string[] = [])
       ]);
       warnOfOtherMarket(out, state);
       if (isRunning) out.next(...nextSteps);
-      else out.next("dekuper down");
+      else out.next("dekuper up", "dekuper down");
     },
   };
 }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Progress } from "@dekuper/provision/progress";
 import { isAlive } from "../../../cli/src/plugin-api.ts";
+import { CHAIN } from "./chain.ts";
 import type { NetworkState } from "./state.ts";
 
 const LOOK_EVERY_MS = 1_000;
@@ -26,6 +27,7 @@ export async function watchNetwork(
     for (const { name, identity, logFile } of ended) {
       reported.add(identity.pid);
       progress.step(`${name} has ended; see ${logFile}`);
+      if (name !== CHAIN) progress.detail("`dekuper up` restarts it");
     }
     await sleep(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined);
   }
