@@ -141,7 +141,7 @@ describe("a move", { concurrency: 3 }, () => {
     assert.match(await refusal("--to", "nobody"), /no provider is called "nobody"/);
     for (const [limit, words] of [
       ["rate", /the task allows.* admits dearer providers/],
-      ["budget", /the budget is.* admits dearer providers/],
+      ["budget", /the budget has .* left.* admits dearer providers/],
     ] as const) {
       // The order lasts an hour, so both limits just admit the cheaper provider.
       const most = ((Number((await run.record()).leases[0]?.ratePerHour) * 1.05) / 1e6).toFixed(6);

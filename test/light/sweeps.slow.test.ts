@@ -205,6 +205,8 @@ describe("a sweep with a failure", { concurrency: 2 }, () => {
     inside.write({ "evals.txt": lines.join("\n").replace("ehco", "echo") });
     const mended = await inside.json<Sweep>("run", ...flags.split(" "));
     assert.deepEqual(actionsOf(mended), ["keep evals-1", "keep evals-2", "launch evals-4"]);
-    assert.doesNotMatch(await inside.run("show", "evals"), /ehco|failed/);
+    const shown = await inside.run("show", "evals");
+    assert.doesNotMatch(shown, /ehco|failed/);
+    assert.match(shown, /^Total: .*, with 0\.\d+ dUSD for lines that you have edited or removed$/m);
   });
 });

@@ -22,6 +22,6 @@ export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): 
   out.line();
   out.warningParagraph(`${subject} ${waits} without a supervisor, so nothing will start ${them}.`);
   out.paragraph(
-    `\`dekuper attach ${argumentsFor(stranded).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
+    `\`dekuper attach ${argumentsFor(stranded.toReversed()).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
   );
 }

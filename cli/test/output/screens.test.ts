@@ -192,6 +192,13 @@ describe("on a terminal of 80 columns", () => {
       assert.doesNotMatch(shown(change), /warning/);
   });
 
+  it("`status` suggests attaching the oldest waiting run first", () => {
+    const waiting = { name: "a", cost: 0n, phase: "hiring", leases: [], conditions: [], isActive: true };
+    const { out, seen } = onScreen();
+    printActiveRuns(out, ["0x22", "0x11"].map((id) => ({ ...waiting, id, record: {} })) as never, token);
+    assert.match(seen(), /attach\s0x11\s0x22\s/);
+  });
+
   it("`stats` fits the screen with many GPUs and workers", () => {
     const bytes = 500 * 2 ** 30;
     const gpus = Array(8).fill({ loadPercent: 100, memoryBytes: bytes });
@@ -204,6 +211,16 @@ describe("on a terminal of 80 columns", () => {
     );
     out.line(lines.join("\n"));
     assert.deepEqual([lines.length, overlongLines(seen())], [23, []]);
+  });
+
+  it("a gap in a log is marked on a line of its own, also with --quiet", async () => {
+    const { context, seen } = onScreen();
+    context.out.isQuiet = true;
+    const { show } = new Reporter(context);
+    await show({ kind: "log", rank: 0, bytes: Buffer.from("step 1") } as never);
+    await show({ kind: "gap", rank: 0, bytes: 900 } as never);
+    await show({ kind: "log", rank: 0, bytes: Buffer.from("99\n") } as never);
+    assert.equal(seen(), "step 1\n[900 bytes of the log are left out here]\n99\n");
   });
 
   it("a command that has ended gets no check mark for running", async () => {

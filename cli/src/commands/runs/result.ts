@@ -107,7 +107,8 @@ export function describeFolder(out: Terminal, { outputPath, files, privateFiles 
 /** Returns the rows that say where each part of a result is, and how it was checked. */
 export function resultFields(out: Terminal, result: Delivery, id: string): Field[] {
   const { results, outputPath, logPath, copiedTo, files, missing } = result;
-  const count = files.length + (result.privateFiles?.count ?? 0);
+  const signers = results.length === 1 ? "provider" : "providers";
+  const unsigned = result.privateFiles?.count ? "the log and private/ are" : "the log is";
   return [
     ["output", out.bold(displayPath(outputPath))],
     ["snapshot", snapshotPathOf(result)],
@@ -122,7 +123,9 @@ export function resultFields(out: Terminal, result: Delivery, id: string): Field
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [
       "checked",
-      `${count === 0 ? "" : `${plural(count, "file")} and `}the log, as the ${results.length === 1 ? "provider" : "providers"} signed ${count === 0 ? "it" : "them"}`,
+      files.length === 0
+        ? undefined
+        : `${plural(files.length, "file")}, as signed by the ${signers}; ${unsigned} not in the receipt`,
     ],
   ];
 }
@@ -147,7 +150,7 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
     out.noteParagraph("The provider has signed this result, but has not recorded it on the chain.");
   if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
     const { step, isCut } = result.snapshot;
-    const at = step === undefined ? "" : `, taken at step ${step}`;
+    const at = step === undefined ? "" : `, taken when the log had reached step ${step}`;
     const text = `The output is as the command left it, and --resume takes the last good snapshot${at}.`;
     if (isCut) out.warningParagraph(`A save was cut short. ${text}`);
     else out.noteParagraph(text);

@@ -102,7 +102,10 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
     print: (out) => {
       if (csv) return void out.streams.stdout.write(trialsCsv(ranking, token));
       printRanking(out, ranking, name, token);
-      printTotal(out, trials, `${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}`);
+      const dropped = trials.reduce((rest, { cost }) => rest - cost, group.cost);
+      const share =
+        dropped > 0n ? `, with ${formatMoney(dropped, token)} for lines that you have edited or removed` : "";
+      printTotal(out, trials, `${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}${share}`);
       const folder = best?.run.local?.download === "done" ? best.folder : undefined;
       if (trials.length > 1) printWinner(out, ranking, folder, group.isActive);
       const troubled = runsOfGroup(group).filter(({ isActive, conditions }) => isActive && conditions[0]);

@@ -42,6 +42,8 @@ function printUnreachableProviders(out: Terminal, silent: readonly string[]): vo
 /** `dekuper volume list`: lists the volumes, inputs and caches that providers store for the account. */
 export const list: Handler = async (context) => {
   const { volumes, silent } = await findVolumes(context);
+  const hasSeveral = !context.out.json && new Set(volumes.map(({ project }) => project)).size > 1;
+  const own = hasSeveral ? await (await context.dekuper()).projectOf(".", [], volumes) : undefined;
   return {
     json: { volumes, silent },
     print: (out) => {
@@ -59,6 +61,7 @@ export const list: Handler = async (context) => {
           volumes
             .toSorted(
               (one, other) =>
+                Number(other.project === own) - Number(one.project === own) ||
                 one.project.localeCompare(other.project) ||
                 volumeDisplayName(one).localeCompare(volumeDisplayName(other)),
             )
@@ -70,6 +73,7 @@ export const list: Handler = async (context) => {
               formatTime(volume.keptUntil),
             ]),
         );
+      if (own !== undefined) out.paragraph(`\nThis folder belongs to the project ${own}.`);
       // Every provider that holds a version of a volume reports all of that volume's conflicts, so print each only once.
       const conflicts = volumes.flatMap(({ project, name, conflicts }) =>
         conflicts ? describeConflict(`${name} of ${project}`, conflicts) : [],

@@ -291,7 +291,7 @@ describe("a run at several providers", () => {
     await rejects(
       replaceRun({ market, links, key, store: memoryRuns(), run, task }),
       // The contract rounds what the first lease has cost up or down, depending on the second at which it began.
-      /Bea: may cost 2\.333334 dUSD in total, the budget is 1\.16666[78] dUSD/,
+      /Bea: may cost 2\.333334 dUSD in total, the budget has 1\.16666[78] dUSD left/,
     );
   });
 });

@@ -58,7 +58,7 @@ export function describeExceededLimit(
     return `costs ${money(rate)} an hour, the task allows ${money(rateCap)}`;
   const most = costOf(rate, leaseSeconds(spec));
   if (budget !== undefined && !budgetAfter(budget).allows(most))
-    return `may cost ${money(most)} in total, the budget is ${money(budget)}`;
+    return `may cost ${money(most)} in total, the budget has ${money(budget)} left for it`;
   return undefined;
 }
 
