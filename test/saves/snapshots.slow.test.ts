@@ -33,7 +33,7 @@ describe("a snapshot", { concurrency: true }, () => {
     await run.line(/^saved$/, 0);
     await until("a snapshot", async () => (await run.status()).checkpoint);
     await until("its line", async () =>
-      /^snapshot +\d.* ago, at step 100$/m.test(await user.run("show", "cut")),
+      /^snapshot +\d.* ago, .* step 100$/m.test(await user.run("show", "cut")),
     );
     await user.release("cut");
     await run.line(/^saving$/, 0);

@@ -4,6 +4,7 @@
  */
 
 import {
+  type AttemptTime,
   DekuperError,
   type Digest,
   encodeResultList,
@@ -88,10 +89,13 @@ export class LeaseActions {
       case "dismiss":
         return driver.dismissEvicted?.(record, signal);
       case "restart":
+        this.recordRestartCause(context);
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
       case "fallBack":
+        this.recordRestartCause(context);
         return journal.recordFallback(record, this.now());
       case "retry":
+        this.recordRestartCause(context);
         return journal.recordRetry(record, this.now());
       case "seal":
         await this.interruptSupersededCopies(context, signal);
@@ -309,6 +313,20 @@ export class LeaseActions {
     const now = this.now();
     await driver.stopMain(record, signal, isStopUrgent(cause, terms, now));
     journal.recordStopSent(record, now);
+  }
+
+  /** Tells the consumer why the current attempt is followed by another. A pause is the consumer's own doing. */
+  private recordRestartCause({ record: given, seen }: LeaseContext): void {
+    const { journal } = this.deps;
+    const { attempts = [], attempt, pause, hang } = journal.find(given) ?? given;
+    const last = attempts.at(-1);
+    if (last?.attempt !== attempt || pause?.sentAt !== undefined) return;
+    const cause = restartCauseOf(seen);
+    const restart: AttemptTime["restart"] =
+      cause === "command-failed"
+        ? { cause: "failed", exitCode: seen?.end?.exitCode }
+        : { cause: hang?.attempt === attempt ? "stuck" : cause };
+    journal.recordAttempts(given, attempts.with(-1, { ...last, restart }));
   }
 
   private now(): number {

@@ -1,6 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
 import { describeGoodput, type Goodput, goodputOf } from "@dekuper/client/internal/progress";
 import type { Run } from "@dekuper/client/internal/runs";
+import { describeRestartCause } from "@dekuper/client/internal/states";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../../output/format.ts";
 
@@ -13,7 +14,7 @@ export interface TimelineEntry {
 /** The part of `dekuper show` that covers a run's whole life, across all of its providers. */
 export interface RunHistory {
   readonly goodput: Goodput | undefined;
-  /** One timeline entry for each time the run changed providers. */
+  /** One timeline entry for each time the run changed providers, or its current ones restarted it. */
   readonly moments: readonly TimelineEntry[];
   readonly fields: readonly (readonly [string, string | undefined])[];
 }
@@ -32,9 +33,14 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
       : `Replaced ${provider}, which was lost, by ${next?.provider}`;
     return time === undefined ? [] : { time, words };
   });
+  const restarts = statuses.flatMap((status) =>
+    (status?.attempts ?? []).flatMap(({ from, to = from, restart }) =>
+      restart ? { time: to, words: `Restarted. ${describeRestartCause(restart)}` } : [],
+    ),
+  );
   return {
     goodput,
-    moments,
+    moments: [...moments, ...restarts],
     fields: [
       ["goodput", words?.share],
       ["overhead", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { leaseName } from "../../base/lease-name.ts";
 import type { LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
 import { PaceReader } from "./pace-reader.ts";
+import { StepHistory } from "./step-history.ts";
 import { TrainingStepReader } from "./step-reader.ts";
 
 /** How often a running attempt's training progress is written to the journal. */
@@ -12,6 +13,7 @@ interface AttemptLogScan {
   readonly attempt: number;
   readonly reader: TrainingStepReader;
   readonly paceReader: PaceReader;
+  readonly history: StepHistory;
   /** When the pace was last compared with the journal. */
   paceCheckedAt: number;
   written: AttemptTime["steps"];
@@ -36,9 +38,16 @@ export class AttemptTimes {
   read(lease: LeaseRef, bytes: Uint8Array): void {
     const record = this.journal.find(lease);
     if (!record?.steps.has("started")) return;
-    const { reader, paceReader } = this.readingOf(record);
+    const { reader, paceReader, history } = this.readingOf(record);
     reader.read(bytes, this.now());
     paceReader.read(bytes, this.clock.now() / 1000);
+    if (reader.steps !== undefined) history.add(reader.steps.last, this.clock.now());
+  }
+
+  /** Returns the step that a lease's current attempt had reached at a recent time, in Unix milliseconds. */
+  stepAt(record: LeaseRecord, timeMs: number): number | undefined {
+    const { reader, history } = this.readingOf(record);
+    return reader.steps && history.stepAt(timeMs);
   }
 
   /**
@@ -106,6 +115,7 @@ export class AttemptTimes {
       writtenAt: this.now(),
       paceReader: new PaceReader(pace),
       paceCheckedAt: this.now(),
+      history: new StepHistory(),
     };
     this.readings.set(leaseName(record), reading);
     return reading;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { StepHistory } from "../../../src/leases/progress/step-history.ts";
 import { TrainingStepReader } from "../../../src/leases/progress/step-reader.ts";
 
 /** Reads pieces of a log, by their times. */
@@ -8,6 +9,15 @@ function stepsIn(pieces: Record<number, string>) {
   for (const [at, text] of Object.entries(pieces)) reader.read(Buffer.from(text), Number(at));
   return reader.steps;
 }
+
+it("a save belongs to the step that was logged with it, however many have followed", () => {
+  const history = new StepHistory();
+  for (const step of [4, 5, 5, 6, 7]) history.add(step, step * 1_000);
+  assert.deepEqual(
+    [1_000, 4_900, 5_300, 60_000].map((time) => history.stepAt(time)),
+    [undefined, 5, 5, 7],
+  );
+});
 
 describe("the steps in a log", () => {
   it("are found in nanoGPT's lines, also across pieces, but not in its settings", () => {

@@ -127,6 +127,13 @@ const attemptTimeSchema = z.object({
   to: unixSeconds.optional(),
   steps: attemptStepsSchema.optional(),
   pace: attemptPaceSchema.optional(),
+  /** Why the node restarted the commands after this attempt. Only `failed` has an exit code. */
+  restart: z
+    .object({
+      cause: openEnum(["failed", "stuck", "worker-lost", "worker-back"]),
+      exitCode: count(255).optional(),
+    })
+    .optional(),
 });
 export type AttemptTime = z.output<typeof attemptTimeSchema>;
 
@@ -152,11 +159,15 @@ export type Reached = z.output<typeof savedProgressSchema>;
 const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved", "skipped"] as const;
 export type SnapshotKind = (typeof snapshotKinds)[number];
 
-/** Why and when a snapshot was taken. `step` is the last training step that had been logged by then. */
+/**
+ * Why and when a snapshot was taken. `step` is the last training step that had been logged by then, and `savedStep` the one
+ * at which the script wrote the newest save in it.
+ */
 const snapshotMetadataSchema = z.object({
   kind: openEnum(snapshotKinds),
   takenAt: unixSeconds,
   step: nonNegativeIntSchema.optional(),
+  savedStep: nonNegativeIntSchema.optional(),
 });
 export const snapshotInfoSchema = snapshotMetadataSchema.extend({
   checkpoint: bundleInfoSchema.optional(),

@@ -36,7 +36,7 @@ const SNAPSHOT_KIND_LABELS: Partial<Record<SnapshotMetadata["kind"], string>> = 
   forced: "forced: it may hold half of a save",
 };
 
-/** Describes the oldest snapshot that a restart of these sites would take, such as `12s ago, at step 400`. `now` is Unix time. */
+/** Describes the oldest snapshot that a restart of these sites would take, such as `12s ago, saved at step 400`. `now` is Unix time. */
 export function describeSnapshot(sites: readonly (RunStatus | undefined)[], now: number): string | undefined {
   const instants = sites.flatMap((site): SnapshotMetadata[] => {
     const bundle = site?.checkpoint ?? site?.output;
@@ -44,10 +44,11 @@ export function describeSnapshot(sites: readonly (RunStatus | undefined)[], now:
   });
   const [oldest] = instants.sort((one, other) => one.takenAt - other.takenAt);
   if (oldest === undefined) return undefined;
-  const { kind, takenAt, step } = oldest;
+  const { kind, takenAt, step, savedStep } = oldest;
   const age =
     kind === "start" ? "from before this start" : `${formatSeconds(Math.max(0, now - takenAt))} ago`;
-  return [age, step !== undefined && `at step ${step}`, SNAPSHOT_KIND_LABELS[kind]]
+  const logged = step !== undefined && `when the log had reached step ${step}`;
+  return [age, savedStep === undefined ? logged : `saved at step ${savedStep}`, SNAPSHOT_KIND_LABELS[kind]]
     .filter(Boolean)
     .join(", ");
 }

@@ -10,7 +10,15 @@ const committed: RunStatus = { ...released, snapshot: { kind: "commit", takenAt:
 it("a run's snapshot is described by that of its slowest provider", () => {
   assert.equal(describeSnapshot([running, undefined], 100), undefined);
   assert.equal(describeSnapshot([released], 100), "10s ago");
-  assert.equal(describeSnapshot([released, committed], 100), "20s ago, at step 7, committed");
+  assert.equal(
+    describeSnapshot([released, committed], 100),
+    "20s ago, when the log had reached step 7, committed",
+  );
+});
+
+it("a snapshot names the step of its save, and not the later one of the log", () => {
+  const snapshot = { kind: "preferred", takenAt: 80, step: 6, savedStep: 5 } as const;
+  assert.equal(describeSnapshot([{ ...released, snapshot }], 100), "20s ago, saved at step 5");
 });
 
 it("an overdue snapshot gives a warning with what is at stake, while the commands run", () => {

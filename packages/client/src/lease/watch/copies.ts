@@ -142,7 +142,13 @@ export class RunCopier {
     if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
       const { digest } = checkpoint;
       const stage = (): Promise<CommitCheckpoint> =>
-        this.stageCheckpoint(site, lease, checkpoint, snapshot?.step ?? lastStepOf(attempts));
+        this.stageCheckpoint(
+          site,
+          lease,
+          checkpoint,
+          snapshot?.step ?? lastStepOf(attempts),
+          snapshot?.savedStep,
+        );
       const isPaired = snapshot && bundle && this.options.output && !this.unpaired.has(site);
       if (!isPaired || this.have.get(`checkpoint ${site}`) === digest)
         this.begin(duty, `checkpoint ${site}`, digest, async () =>
@@ -156,7 +162,12 @@ export class RunCopier {
     if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
       this.outputs.set(site, {
         ...siteOutputReader(this.options.links, lease, bundle, this.signal),
-        copy: status.output && { site, kind: "output", takenAt: status.output.takenAt, step: snapshot?.step },
+        copy: status.output && {
+          site,
+          kind: "output",
+          takenAt: status.output.takenAt,
+          step: snapshot?.savedStep ?? snapshot?.step,
+        },
       });
     const newest = [...this.outputs.values()].map(({ bundle }) => bundle).join();
     if (this.paired.size > 0) this.have.delete("output");
@@ -304,6 +315,7 @@ export class RunCopier {
     lease: NodeLeaseRef,
     checkpoint: BundleInfo,
     step: number | undefined,
+    savedStep = step,
   ): Promise<CommitCheckpoint> {
     const { links, key, run, checkpoints } = this.options;
     const store = checkpoints?.(site);
@@ -327,7 +339,7 @@ export class RunCopier {
     });
     return async () => {
       await commit();
-      this.options.onCopy?.({ site, kind: "checkpoint", takenAt: checkpoint.takenAt, step });
+      this.options.onCopy?.({ site, kind: "checkpoint", takenAt: checkpoint.takenAt, step: savedStep });
       this.unpaired.delete(site);
       await links.ask(node, "kept", { ...jobRefOf(lease), checkpoint: checkpoint.digest }, this.signal);
       return true;

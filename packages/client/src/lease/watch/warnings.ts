@@ -13,6 +13,7 @@ import {
   plainText,
   type RunStatus,
 } from "@dekuper/protocol";
+import { describeRestartCause } from "../../model/restart-cause.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 
@@ -134,9 +135,9 @@ export const CONTROLLER_DISK_REMEDY: Message = [
   onCommandLine("--controller-disk, or with a bucket in `checkpoints`.", "disk for its controller."),
 ];
 
-type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
+type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "attempts" | "checkpoint" | "output">;
 
-/** Describes what the workers of a new attempt resume from. `before` is the last status of the previous attempt. */
+/** Says why a new attempt began, and what its workers resume from. `before` is the last status of the previous attempt. */
 export function describeRestart(
   lease: Partial<Pick<OrderedLease, "checkpoint" | "output">>,
   before: AttemptStatus,
@@ -147,5 +148,6 @@ export function describeRestart(
   const hasCheckpoint = seen.some(({ checkpoint }) => checkpoint !== undefined);
   const hasFiles = seen.some(({ output }) => output !== undefined);
   const from = hasCheckpoint ? "the last checkpoint" : hasFiles ? "their saved files" : "the beginning";
-  return `All workers start again from ${from}: attempt ${now.attempt}.`;
+  const { restart } = now.attempts?.at(-2) ?? {};
+  return `${restart ? `${describeRestartCause(restart)} ` : ""}All workers start again from ${from}: attempt ${now.attempt}.`;
 }

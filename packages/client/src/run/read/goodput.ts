@@ -1,4 +1,10 @@
-import { type AttemptTime, formatSeconds, MIN_SECONDS, type RunStatus } from "@dekuper/protocol";
+import {
+  type AttemptTime,
+  formatSeconds,
+  isStepOverdue,
+  MIN_SECONDS,
+  type RunStatus,
+} from "@dekuper/protocol";
 import type { RunSummary } from "../../chain/runs.ts";
 import { type LeaseProgress, leaseHistoryAt, type Run, type RunRef } from "../../model/run.ts";
 
@@ -31,6 +37,7 @@ interface LeasePeriod {
   readonly from: number;
   readonly to: number;
   readonly isMoved: boolean;
+  readonly hasSucceeded: boolean;
   readonly progress: LeaseProgress | undefined;
 }
 
@@ -68,7 +75,8 @@ export function goodputOf(from: {
       const isStarting = lease === current && statuses[site]?.attempt === 0;
       const progress =
         attempts || isStarting ? { attempts: attempts ?? [], at: Number.POSITIVE_INFINITY } : lease.progress;
-      return paid === undefined ? [] : [{ ...paid, isMoved: lease.isMoved === true, progress }];
+      const hasSucceeded = lease === current && statuses[site]?.result?.statement.outcome === "Success";
+      return paid === undefined ? [] : [{ ...paid, isMoved: lease.isMoved === true, hasSucceeded, progress }];
     }),
   );
   if (sites.some((tenures, site) => (statuses[site] ?? tenures.at(-1)?.progress) === undefined))
@@ -122,7 +130,7 @@ function* categorizeTime(tenures: readonly LeasePeriod[]): Generator<readonly [T
       yield* [
         ["steps", span - stalled - repeated],
         ["repeated", repeated],
-        ["stalled", stalled + (isOpen ? until(to) : 0)],
+        ["stalled", stalled + (isOpen || hasHung(attempt, to, tenure) ? until(to) : 0)],
       ];
       waiting = attempt === all.at(-1) && tenure === tenures.at(-1) ? "ending" : "restarts";
     }
@@ -139,6 +147,17 @@ function* categorizeTime(tenures: readonly LeasePeriod[]): Generator<readonly [T
       ["silent", until(tenure.to)],
     ];
   }
+}
+
+/** Tells whether the time between an attempt's last step and its `end` was a hang, rather than its final save or evaluation. */
+function hasHung(attempt: AttemptTime, end: number, tenure: LeasePeriod): boolean {
+  const { steps, pace, restart } = attempt;
+  if (steps === undefined) return false;
+  if (restart?.cause === "stuck") return true;
+  const hasSaved = attempt === attemptsOf(tenure).at(-1) && (tenure.hasSucceeded || tenure.isMoved);
+  const isTrained = pace?.total !== undefined && !pace.isPerEpoch && pace.step >= pace.total;
+  const silence = end - steps.lastAt;
+  return !hasSaved && !isTrained && silence >= STALLED_SECONDS && (!pace || isStepOverdue(pace, silence));
 }
 
 /** Returns the fraction of an attempt's steps that later attempts repeated. */

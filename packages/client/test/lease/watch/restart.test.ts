@@ -50,6 +50,16 @@ describe("restartWords", () => {
   ] as const)
     it(`tells the truth if ${what}`, () =>
       equal(describeRestart(lease, before, now), `All workers start again from ${words}`));
+
+  it("names the cause that the provider reports for the last attempt", () => {
+    const lost = { attempt: 1, from: 0, to: 5, restart: { cause: "worker-lost" } } as const;
+    const crashed = { attempt: 2, from: 6, to: 9, restart: { cause: "failed", exitCode: 3 } } as const;
+    const attempts = [lost, crashed, { attempt: 3, from: 10 }];
+    equal(
+      describeRestart({}, again, { ...again, attempt: 3, checkpoint: first, attempts }),
+      "The command failed with exit code 3. All workers start again from the last checkpoint: attempt 3.",
+    );
+  });
 });
 
 describe("the copy at home, when all workers start again", () => {

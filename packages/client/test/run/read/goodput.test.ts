@@ -51,6 +51,18 @@ describe("a run's goodput", () => {
     deepEqual([words.share, words.rest[0]?.[0]], ["66 % of the paid time made new steps", "repeated steps"]);
   });
 
+  it("books a hang as a stall, also once a restart or a stop has ended it", () => {
+    const attempts = [attempt(0, 710, 0, 100), attempt(715, 1_425, 100, 200)];
+    const uses = { starting: 10, steps: 200, stalled: 1_200, restarts: 15, ending: 5 };
+    deepEqual(usesOf(9_999, { paid: [0, 1_430], attempts }), uses);
+  });
+
+  it("books a long evaluation after the last of all steps as the ending", () => {
+    const pace = { step: 100, total: 100, at: 110, secondsPerStep: 1, longestGap: 1 };
+    const attempts = [{ ...attempt(0, 710, 0, 100), pace }];
+    deepEqual(usesOf(9_999, { paid: [0, 715], attempts }), { starting: 10, steps: 100, ending: 605 });
+  });
+
   it("names the rest of the minimum minute, which no ending has taken", () => {
     const lease = { paid: [0, 60] as [number, number], attempts: [attempt(1, 18, 0, 5)] };
     deepEqual(usesOf(999, lease), { starting: 11, steps: 5, ending: 2, minimum: 42 });
