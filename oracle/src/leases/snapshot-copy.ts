@@ -17,6 +17,11 @@ import { taskKeyFromSecrets } from "./task-data.ts";
 export const FIRST_SCRATCH_BYTES = 8 * 2 ** 20;
 const SCRATCH_GROWTH_PER_PASS = 8;
 
+export interface SavedStepDeps {
+  /** Returns the training step that a lease had reached at a time, in Unix milliseconds. */
+  readonly stepAt?: (lease: LeaseRecord, timeMs: number) => number | undefined;
+}
+
 /** Returns the scratch budget of each pass before the complete one. There are none unless a worker has much to send. */
 export function scratchBudgetsOf({ moments }: FrozenFiles): number[] {
   const most = Math.max(0, ...moments.map((moment) => moment?.scratchBytes ?? 0));
@@ -41,7 +46,13 @@ export async function copySnapshot(
   given: LeaseRecord,
   job: CopyJob,
   bundles: BundleCopier,
-  { journal, blobs, allocator, log }: Pick<BundleDeps, "journal" | "blobs" | "allocator" | "log">,
+  {
+    journal,
+    blobs,
+    allocator,
+    log,
+    stepAt,
+  }: Pick<BundleDeps, "journal" | "blobs" | "allocator" | "log"> & SavedStepDeps,
 ): Promise<StoredSnapshot | undefined> {
   const lease = journal.find(given) ?? given;
   const { taskId, index } = lease;
@@ -67,12 +78,14 @@ export async function copySnapshot(
   const before = journal.find(lease) ?? lease;
   const current = currentSnapshotOf(before);
   const kindWithoutCheckpoint = job.skipsCheckpoint ? "skipped" : "unsaved";
+  const stepOfSave = (at: number) => (at === current.savedAtMs ? current.savedStep : stepAt?.(lease, at));
   const taken: StoredSnapshot = {
     kind: checkpoint === "void" && frozen.kind !== "cut" ? kindWithoutCheckpoint : frozen.kind,
     takenAt,
     hold,
     step: steps?.last ?? current.step,
     savedAtMs,
+    savedStep: savedAtMs === undefined ? undefined : stepOfSave(savedAtMs),
     ...folders,
   };
   const hasNews = !hasSameBundles(taken, current);

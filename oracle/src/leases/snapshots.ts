@@ -18,10 +18,11 @@ import { FileFreezer, type FileFreezerDeps, type FrozenFiles } from "./freezing.
 import type { PodRanks } from "./places.ts";
 import { supersedesEarlierCopies } from "./plan/last-copy.ts";
 import { StallTimeout } from "./progress/silence.ts";
-import { copySnapshot, FIRST_SCRATCH_BYTES, scratchBudgetsOf } from "./snapshot-copy.ts";
+import { copySnapshot, FIRST_SCRATCH_BYTES, type SavedStepDeps, scratchBudgetsOf } from "./snapshot-copy.ts";
 
 export type SnapshotDeps = BundleDeps &
-  FileFreezerDeps & {
+  FileFreezerDeps &
+  SavedStepDeps & {
     readonly health: Pick<Health, "note">;
     /** The time between snapshots, in milliseconds. A new checkpoint may trigger an extra snapshot in between. */
     readonly intervalMs: number;
