@@ -10,6 +10,7 @@ export type { LabFolders, SharedLink, WorkstationPaths } from "../inference/shar
 export { sharedFoldersFor } from "../inference/shared/plan.ts";
 export {
   canHaveStandIns,
+  type LocalLayout,
   carriedPythonPathOf,
   sharedLinkLinesOf,
   withEarlierStandIns,
