@@ -452,7 +452,6 @@ export {
   type RequestOf,
   requestBytesOf,
 } from "./wire/channels.ts";
-export { MAX_DELETED_RUNS } from "./wire/deletion.ts";
 export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export { encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
