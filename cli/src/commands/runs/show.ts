@@ -8,7 +8,7 @@ import {
   type PaymentLine,
   shortfallOfRunning,
 } from "@dekuper/client/internal/account";
-import { gpusOfOffers } from "@dekuper/client/internal/offers";
+import { gpusOfRun } from "@dekuper/client/internal/offers";
 import { describePace, type Pace, paceOf } from "@dekuper/client/internal/progress";
 import {
   describeCondition,
@@ -21,7 +21,6 @@ import {
   isUnattended,
 } from "@dekuper/client/internal/runs";
 import {
-  DekuperError,
   describeSnapshot,
   type EndReason,
   hasSkippedCheckpoint,
@@ -49,6 +48,7 @@ import {
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { describeController } from "../../task/managed.ts";
 import { providerNames } from "../account/provider-names.ts";
+import { exportCurves } from "./curves-csv.ts";
 import { explainEnd } from "./explain-end.ts";
 import { historyOf, type TimelineEntry } from "./history.ts";
 import { waitForChange } from "./long-poll.ts";
@@ -56,7 +56,7 @@ import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
 import { showRoles } from "./roles.ts";
 import { showGroup } from "./sweep-show.ts";
-import { describeTotal, printTraining, trainingJson, withEarlierMetrics } from "./training.ts";
+import { describeTotal, printTraining, trainingJson, withEarlierCurves } from "./training.ts";
 
 /** The Python package sets this variable while it waits for a run, so that the log is not downloaded each time. */
 const POLLING_ENV_VAR = "DEKUPER_POLLING";
@@ -70,8 +70,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
   options,
 ) => {
   let listed = await findRun(await context.session(), text);
-  if (options.csv)
-    throw new DekuperError("USAGE", "--csv goes with a sweep or a list, and not with one run.");
+  if (options.csv) return exportCurves(context, listed, options.metric);
   if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
   const run = await (await context.dekuper()).read(listed).withCurrentTrust();
   const session = sessionForConsumer(await context.session(), run.consumer);
@@ -99,14 +98,18 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
   const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
   const isPolling = context.env[POLLING_ENV_VAR] !== undefined;
-  const own = await reader.metrics(wanted, {
+  const own = await reader.curves({
+    wanted,
     isLocalOnly: !isWorthAsking || isPolling,
     onWarning: (problem) => {
       context.progress.clear();
       context.out.warn(`The curves lack what is in the log: ${problem}`);
     },
   });
-  const found = await withEarlierMetrics(context, session, training, own, { wanted, isLocalOnly: isPolling });
+  const { curves: found } = await withEarlierCurves(context, session, training, own, {
+    wanted,
+    isLocalOnly: isPolling,
+  });
   const figures = wanted.length === 0 ? found : selectMetrics(found, wanted);
   context.progress.clear();
   const timeline = [
@@ -180,7 +183,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
             run.leases.length === 1 ? name : `${name}: ${describeWorkerRange(run, site, status)}`,
           ] as const;
         }),
-        ["gpu", gpusOfOffers(local?.launched?.leases ?? [])],
+        ["gpu", gpusOfRun(local?.launched?.leases ?? [])],
         ...connectionFields(statuses, names, local?.launched?.spec.group),
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
@@ -363,7 +366,7 @@ function describeStateDetail(
     return `. ${describeEnd({ ...status, ended })}`;
   if (end?.words) return `. ${end.words}`;
   if (phase !== "running" && phase !== "moving") return ended === undefined ? "" : `. ${describeStop(ended)}`;
-  if (status === undefined) return ", but the provider does not answer";
+  if (status === undefined) return ", but its details did not arrive in time";
   if (status.pause !== undefined) return ": paused, to move to another provider";
   if (status.startedAt === undefined) return `: ${status.phase}`;
   return phase === "running" ? ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}` : "";
