@@ -213,6 +213,15 @@ export const runCommands: readonly CommandDefinition[] = [
     load: async () => (await import("../commands/runs/stop.ts")).stop,
   },
   {
+    usage: "delete [runs...]",
+    about:
+      "delete the files, checkpoints, logs, settings and keys of runs or a sweep, at their providers and on this machine",
+    summary: "delete runs, here and at their providers",
+    examples: ["dekuper delete train", "dekuper delete 0x3d3f2b19 0x8a41c07e --yes"],
+    more: "Result folders and volumes stay. It asks first if you would lose a result that is not downloaded, or a checkpoint. If a provider does not confirm, the command exits with 1, and later commands ask it again. Without a name, it does only that.",
+    load: async () => (await import("../commands/runs/delete.ts")).deleteRuns,
+  },
+  {
     usage: "extend <run> <time>",
     about: "give a running task more time at the same price: dekuper extend RUN 4h",
     summary: "give a run more time",

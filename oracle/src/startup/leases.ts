@@ -123,6 +123,7 @@ export function runLeases(
   const snapshots = new SnapshotScheduler({
     ...shared,
     stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
+    stepAt: (record, timeMs) => times.stepAt(record, timeMs),
     intervalMs: config.snapshotInterval * 1000,
     onCopied: (lease, copy) =>
       journal.recordSlowCopy(

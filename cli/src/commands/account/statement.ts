@@ -44,7 +44,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
     market.token(),
   ]);
   const names = await providerNames(market, context.out.json ? [] : onChain.lines);
-  const listed = (await own?.dekuper.list()) ?? [];
+  const listed = (await own?.dekuper.listBilled()) ?? [];
   const found = own
     ? withOwnTransfers(onChain, {
         keys: own.dekuper.account.signers.map(({ key }) => key.account.address),
@@ -76,7 +76,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
 /** Implements `--by-run`: totals the cost per run and allowance, without reading the chain's event logs. */
 async function spendingByRun(context: CommandContext, period: Period, csv: boolean): Promise<CommandResult> {
   const { dekuper, token } = await context.session();
-  const listed = await dekuper.list();
+  const listed = await dekuper.listBilled();
   const spending = spendingOf(listed, period);
   return {
     json: { period, spending, token },

@@ -4,6 +4,7 @@ import { CALLER_ATTACHED_ENV_VAR, isInCi } from "../../base/interrupt.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { collectResults, superviseInForeground } from "../../runs/background.ts";
+import { retryDeletions } from "../../runs/deletions.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
 import { launchWithManagedOffer } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
@@ -40,6 +41,7 @@ export const run: Handler<RunFlags> = async (context, args, flags) => {
   // The first commands of a loop have seen to this.
   if (context.held?.submittedAt && flags.detach) return answer;
   await collectResults(context).catch(() => undefined); // `list` and `status` still name those results
+  await retryDeletions(context);
   return expireLocalCopies(context, answer);
 };
 

@@ -4,6 +4,7 @@ import type { Hex } from "viem";
 import type { CommandContext } from "../../context/context.ts";
 import type { Handler } from "../../context/handler.ts";
 import { toDekuperError } from "../../output/errors.ts";
+import { retryDeletions } from "../../runs/deletions.ts";
 import { shortRunId } from "../../runs/find-run.ts";
 
 /** How often to scan this machine's runs, in milliseconds. */
@@ -25,6 +26,7 @@ export const supervise: Handler = async (context) => {
     const due = orphans.filter(({ id }) => seen.has(id)).reverse(); // the oldest first
     if (Date.now() >= collectAt) {
       collectAt = Date.now() + RETRY_DELAY_MS;
+      await retryDeletions(context);
       const owed = await local.resultsToCollect().catch(() => []); // the chain may answer at the next scan
       due.push(...owed.filter(({ id, isFinished }) => isFinished && !taken.has(id)));
     }

@@ -5,6 +5,10 @@ import type { Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
 import type { AccountView } from "./account-view.ts";
 import { admit, propose } from "./admission.ts";
+import { type DeleteOptions, type DeletionReport, deleteRuns } from "./deletion/delete-runs.ts";
+import { type PendingDeletion, sendDeletions } from "./deletion/requests.ts";
+import { type DeletionTarget, describeLoss, findTargets, type RunFinder } from "./deletion/targets.ts";
+import { deletedRunError } from "./deletion/tombstone.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, pickRunOrGroup, type RunGroup, singleRunNeededError } from "./groups/group.ts";
 import { stopMany } from "./groups/stop-many.ts";
@@ -136,7 +140,8 @@ export class Dekuper {
         );
       return pick(runs ?? (await account.listAll({ texts: [text] })));
     } catch (error) {
-      if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
+      const isUnknown = isDekuperError(error, "NOT_FOUND") && !error.details.isDeleted;
+      if (!isUnknown || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();
       return overviewOf({ key, tasks: [await market.run(text.toLowerCase() as Hex)] }, account.now());
     }
@@ -161,11 +166,60 @@ export class Dekuper {
       typeof run === "string" && /^0x[0-9a-f]{64}$/.test(run)
         ? await account.host.store.load(run as Hex)
         : undefined;
+    if (record?.deletion) throw deletedRunError(record.name, record.deletion);
     if (record !== undefined && record.run?.spec.keep === undefined) return this.open(record.id, options);
     const found = typeof run === "string" ? await this.findRunOrGroup(run) : run;
     if (!isGroup(found)) return this.#own(await RunHandle.of(account, found, options));
     if (found.lead === undefined) throw singleRunNeededError(found);
     return this.attachRoles(found, options);
+  }
+
+  /**
+   * Deletes runs or groups that have ended, from this machine and from all their providers. Result folders stay. Throws
+   * `WRONG_STATE` if one is active or an active run needs its files, and `USAGE` if work would be lost without `force`.
+   */
+  async delete(
+    targets: DeletionTarget | readonly DeletionTarget[],
+    options: DeleteOptions & {
+      /** @internal */
+      readonly find?: RunFinder;
+    } = {},
+  ): Promise<DeletionReport> {
+    const account = this.fullAccount;
+    const { find = (text, runs) => this.findRunOrGroup(text, { runs }), signal } = options;
+    await account.check();
+    const runs = await findTargets(account, [targets].flat(), find, signal);
+    // A handle that has launched a run supervises it until it is released, even if nobody waits for its result.
+    const stopped = new Set(runs.flatMap(({ local }) => (local?.stopReason ? local.id : [])));
+    await Promise.all([...this.#handles].filter(({ id }) => stopped.has(id)).map((run) => run.release()));
+    return deleteRuns(account, runs, options);
+  }
+
+  /** Asks the providers again that have not confirmed a deletion, and returns those that still have not. */
+  retryDeletions(
+    options: {
+      readonly signal?: AbortSignal | undefined;
+      /** @internal Leaves out those that were asked a short while ago, and waits only briefly for the others. */
+      readonly isBackground?: boolean;
+    } = {},
+  ): Promise<PendingDeletion[]> {
+    return sendDeletions(this.fullAccount, options);
+  }
+
+  /** @internal Says what the user would lose by deleting these runs, if anything. */
+  describeLoss(runs: readonly RunOverview[]): string | undefined {
+    return describeLoss(this.fullAccount, runs);
+  }
+
+  /** @internal Returns the runs of the account's own keys, including those that were never ordered. */
+  async listOwn(): Promise<RunOverview[]> {
+    return (await this.fullAccount.list()).filter(({ record }) => !record?.deletion);
+  }
+
+  /** @internal Like `list`, but with the deleted runs, so that their costs add up to the account's payments. */
+  async listBilled(): Promise<RunOverview[]> {
+    await this.fullAccount.check();
+    return (await this.fullAccount.listAll()).filter(({ isListed, record }) => isListed || record?.deletion);
   }
 
   /** @internal Stops `runs` through `stopEach`, but cancels the waiting trials of a large sweep itself, and returns those. */

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { deletedRunError } from "./deletion/tombstone.ts";
 import { hasName } from "./namesakes.ts";
 import type { InternalOverview, RunOverview } from "./overview.ts";
 import { preferProject } from "./projects.ts";
@@ -19,7 +20,7 @@ export function findRunByNameOrId(
   here?: Origin,
   isCalled: (run: InternalOverview, name: string) => boolean = hasName,
 ): RunOverview {
-  const known = runs.filter(({ isListed, isActive }) => isListed || isActive);
+  const known = runs.filter(({ isListed, isActive, record }) => (isListed || isActive) && !record?.deletion);
   const [, allowance, name = ""] = /^([^/]+)\/(.*)$/.exec(text) ?? [];
   const called = known.filter(
     (run) =>
@@ -48,6 +49,13 @@ export function findRunByNameOrId(
     return record?.id.startsWith(digits);
   });
   const [only, other] = matching;
+  const { record: tombstone } =
+    (other === undefined && only) ||
+    runs.find(
+      ({ record }) => !only && record?.deletion && [record.name, record.deletion.group].includes(text),
+    ) ||
+    {};
+  if (tombstone?.deletion) throw deletedRunError(tombstone.name, tombstone.deletion);
   if (only !== undefined && other === undefined) return only;
   const hint = "`dekuper list` shows your runs.";
   if (only !== undefined)

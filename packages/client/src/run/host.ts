@@ -11,8 +11,9 @@ import type { Clock } from "../base/clock.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import type { FetchedRun } from "../data/fetch-result.ts";
-import type { ResultSink } from "../data/sink.ts";
+import type { FileSelection, ResultSink } from "../data/sink.ts";
 import type { LeaseOutcome } from "../model/lease-outcome.ts";
+import type { RepeatableRun } from "../model/provenance.ts";
 import type { Run } from "../model/run.ts";
 import type { InputEncryptionOptions } from "../task/input-trees.ts";
 import type { FetchedInputs } from "../task/sources/pin.ts";
@@ -145,6 +146,8 @@ export interface HostFiles extends InputEncryptionOptions {
   requireFree?(folder: string, salt: Hex | undefined): Promise<void>;
   /** Opens a sink for a run's output. `folder` overrides the folder in the record. */
   output(record: RunRecord, folder?: string): Promise<ResultSink>;
+  /** Opens any folder for some of a run's files. */
+  plainFolder?(folder: string, selection: FileSelection): ResultSink;
   /** Returns what has been written to the `output` sink so far. */
   outputCopy: (record: RunRecord) => ReturnType<NonNullable<ResultSink["copy"]>>;
   /** @internal Lists the files in the `output` sink quickly. For a very large result, it may look only for the `wanted` paths. */
@@ -161,6 +164,8 @@ export interface HostFiles extends InputEncryptionOptions {
   saveInputs(id: Hex, inputs: SourceFolder): Promise<void>;
   loadInputs(record: RunRecord): Promise<SourceFolder | undefined>;
   dropInputs(id: Hex): Promise<void>;
+  /** @internal Deletes all copies of these runs outside their result folders, except those that the `open` runs share. */
+  erase(records: readonly RunRecord[], open: readonly RunRecord[]): Promise<void>;
   /** Returns this machine's current login for Hugging Face. */
   hubLogin?: SourceContext["hubLogin"];
   pinInputs(context: SourceContext): Promise<FetchedInputs>;
@@ -190,6 +195,8 @@ export interface HostFiles extends InputEncryptionOptions {
    * returns their path within the sink.
    */
   inherit?(record: RunRecord, fetch: (sink: ResultSink) => Promise<string>): Promise<string>;
+  /** @internal Writes what ran into a result folder. */
+  saveProvenance?(folder: string, run: RepeatableRun): Promise<void>;
   /** Downloads a result to its destination. Without this method, results stay at the providers until the user asks. */
   deliver?(record: RunRecord, delivering: DeliveryOptions): Promise<Delivery>;
 }

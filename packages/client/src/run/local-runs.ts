@@ -23,7 +23,7 @@ export class LocalRuns {
 
   /** Returns the runs of all the account's keys, newest first. */
   async list(): Promise<LocalRun[]> {
-    return (await this.#account.records()).map(localRunOf);
+    return (await this.#account.records()).filter(({ deletion }) => !deletion).map(localRunOf);
   }
 
   async find(id: Hex): Promise<LocalRun | undefined> {

@@ -89,7 +89,7 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   readonly controller?: ControllerOverview | undefined;
   /** The name of the allowance that ordered the run, if any. */
   readonly allowance?: string | undefined;
-  /** @internal False for a foreground run that is still being ordered, or that failed before it was ordered. */
+  /** @internal False for a foreground run that is still being ordered or has failed before its order, and for a deleted run. */
   readonly isListed: boolean;
   /** @internal The run's orders, oldest first. */
   readonly tasks: readonly RunSummary[];
@@ -200,7 +200,8 @@ export const sanitizeName = (name: string): string => name.replaceAll(/[^a-z0-9-
 
 export function overviewOf(known: OverviewSources, now: number): InternalOverview {
   const { key, tasks, record, supervisor, others = [] } = known;
-  const { run, round = 1, end, trial } = record ?? {};
+  const { round = 1, end, trial, deletion } = record ?? {};
+  const run = record && runOf(record);
   const takenAt = run?.handOver?.isTaken || known.isTaken ? run?.handOver?.at : undefined;
   const shares = tasks.map((task) =>
     shareOfOrder(task, run ?? {}, task.taskId === run?.leases[0]?.taskId ? takenAt : undefined, now),
@@ -210,14 +211,14 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
   const joined =
     first === undefined
       ? summaryBeforeOrder(record as RunRecord)
-      : { ...mergeOrders([first, ...later], record && runOf(record)), ...(isJob && { taskId: run.taskId }) };
+      : { ...mergeOrders([first, ...later], run), ...(isJob && { taskId: run.taskId }) };
   let next: RunRecord | undefined;
   for (const other of others) {
-    const isLater = run && other.run?.taskId === run.taskId && (other.round ?? 1) > round;
+    const isLater = run && runOf(other)?.taskId === run.taskId && (other.round ?? 1) > round;
     if (isLater && (next === undefined || (other.round ?? 1) < (next.round ?? 1))) next = other;
   }
   const startedAt = run?.rerun?.at ?? joined.orderedAt;
-  const endedAt = next && (next.run?.rerun?.at ?? startedAt);
+  const endedAt = next && (runOf(next)?.rerun?.at ?? startedAt);
   const chain = next ? { ...joined, state: "completed" as const, endedAt, paid: 0n } : joined;
   const before = run?.rerun && !isJob ? costUntil(tasks, startedAt) : 0n;
   const total = endedAt === undefined ? sum(shares.map(({ cost }) => cost)) : costUntil(tasks, endedAt);
@@ -244,10 +245,16 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
     ...chain,
     paid: chain.paid + paid,
     id:
-      record?.round === undefined && run?.spec.keep === undefined ? chain.taskId : `${chain.taskId}-${round}`,
+      record?.round === undefined && run?.spec?.keep === undefined
+        ? chain.taskId
+        : `${chain.taskId}-${round}`,
     name: record?.name ?? runName(key, joined.order),
     phase,
-    isActive: isPaid || isStopping || isAhead || ORDERING_PHASES.includes(phase),
+    isActive:
+      (isPaid && !(deletion && phase === "ended")) ||
+      isStopping ||
+      isAhead ||
+      ORDERING_PHASES.includes(phase),
     startedAt,
     cost: (total > before ? total - before : 0n) + (controller?.cost ?? 0n),
     atMost: sum(shares.map(({ atMost }) => atMost)),
@@ -261,7 +268,7 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
     supervisor,
     conditions: record === undefined ? [] : conditionsOf(record, { billed, isOver: phase === "ended" }),
     ...(controller && { controller }),
-    isListed: first !== undefined || record?.terms?.waits === true,
+    isListed: !deletion && (first !== undefined || record?.terms?.waits === true),
     tasks,
     local: record && localRunOf(record),
     record,

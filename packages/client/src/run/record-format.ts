@@ -50,8 +50,10 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     end: "object?",
     isDelivered: "boolean?",
     exportedCheckpoints: "array?",
+    inventory: "object?",
     warmUntil: "number?",
     isClosed: "boolean?",
+    deletion: "object?",
   },
 };
 

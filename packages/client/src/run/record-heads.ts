@@ -13,7 +13,7 @@ export function headOf(record: RunRecord): RecordHead {
   const run = runOf(record);
   const ordered = run && { taskId: run.taskId, orders: ordersIn(record) };
   const isAtRest = record.isClosed === true && !hasClearSecrets(record);
-  const { trial, controller, end } = record;
+  const { trial, controller, end, deletion, task } = record;
   return {
     ...{ id, consumer, name, createdAt, origin, round, reuses, folder, isAtRest },
     ...ordered,
@@ -24,7 +24,9 @@ export function headOf(record: RunRecord): RecordHead {
     ...(controller?.lease && { controllerOrder: controller.lease.taskId }),
     ...(isUntouched(record) && { untouched: record }),
     ...(run?.rerun && { rerun: run.rerun }),
+    ...(task?.written?.archive && { archive: task.written.archive }),
     ...(end && { endKind: end.kind }),
+    ...(deletion && { deletion: { group: deletion.group, isPending: deletion.leases.length > 0 } }),
   };
 }
 

@@ -6,7 +6,7 @@
  * docs/internals/supervisor.md.
  */
 
-import type { Digest, EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
+import type { Digest, EndReason, Inventory, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { SnapshotCopy } from "../lease/watch/copies.ts";
@@ -15,6 +15,7 @@ import type { EndKind } from "../model/ends.ts";
 import type { AnsweredExposure, Holder } from "../model/exposure.ts";
 import type { Incident } from "../model/incidents.ts";
 import type { LeaseVerdict } from "../model/lease-outcome.ts";
+import type { WrittenTask } from "../model/provenance.ts";
 import {
   type KnownRun,
   leaseKey,
@@ -57,6 +58,8 @@ export interface StoredTask
   readonly leftOut?: readonly string[] | undefined;
   /** The id of the host's copy of the inputs. The trials of a sweep share one copy. */
   readonly inputs?: Hex | undefined;
+  /** @internal How the task was written, for the record of what ran. */
+  readonly written?: WrittenTask | undefined;
 }
 
 /** Where a run comes from. */
@@ -259,6 +262,29 @@ export interface Controller {
   readonly isForwarded?: boolean | undefined;
 }
 
+/** A lease whose provider has not confirmed the deletion of a run. */
+export interface LeaseToDelete extends Omit<NodeLeaseRef, "job"> {
+  /** The key that ordered the lease. */
+  readonly consumer: Address;
+  readonly provider?: string | undefined;
+  /** The run's number on the lease, if this machine knows it. */
+  readonly round?: number | undefined;
+  /** Why the last request did not settle it. */
+  readonly reason?: string | undefined;
+}
+
+/** Marks a record as the tombstone of a deleted run: see `deletion/tombstone.ts`. Times are Unix times. */
+export interface Deletion {
+  /** The `id` of the run's overview. */
+  readonly runId: string;
+  readonly at: number;
+  /** The name and the id of the group that the run was a member of. */
+  readonly group?: string | undefined;
+  readonly groupId?: string | undefined;
+  readonly leases: readonly LeaseToDelete[];
+  readonly askedAt?: number | undefined;
+}
+
 /** Everything that a client knows about one run. No other run writes to it. Secrets are concealed: see `secrets.ts`. */
 export interface RunRecord {
   /** The id of the submitted task. The first order has the same id, unless the run is a trial, or got fewer workers or a kept machine. */
@@ -304,8 +330,10 @@ export interface RunRecord {
   readonly round?: number | undefined;
   /** The run as it was ordered, with its current and former leases. */
   readonly run?: RecordedRun | undefined;
-  /** Set instead of `run` if another machine ordered the run. `later` lists the orders after the first. */
-  readonly foreign?: (RunRef & { readonly later?: readonly Hex[] }) | undefined;
+  /** Set instead of `run` if another machine ordered the run, or if it is deleted. `later` lists the orders after the first. */
+  readonly foreign?:
+    | (RunRef & Pick<Run, "rerun" | "handOver"> & { readonly later?: readonly Hex[] })
+    | undefined;
   readonly pending?: PendingOrder | undefined;
   /** True while a provider is preparing the run. */
   readonly isPreparing?: boolean | undefined;
@@ -331,10 +359,13 @@ export interface RunRecord {
   readonly isDelivered?: boolean | undefined;
   /** The final checkpoints that the user has saved into a folder, so that this machine needs no copy of its own. */
   readonly exportedCheckpoints?: readonly Digest[] | undefined;
+  /** @internal What the run's pod had installed, once its result is downloaded. */
+  readonly inventory?: Inventory | undefined;
   /** The Unix time until which the kept machine waits for the next run. */
   readonly warmUntil?: number | undefined;
   /** True when a supervisor has nothing left to do. */
   readonly isClosed?: boolean | undefined;
+  readonly deletion?: Deletion | undefined;
 }
 
 /** The optional fields that a record is certain to have at each stage of a run's life. The stored form is the same for all. */
@@ -393,6 +424,10 @@ export interface RecordHead
   /** The whole record, if the run is an untouched member. */
   readonly untouched?: RunRecord | undefined;
   readonly endKind?: EndKind | undefined;
+  /** The name of the archive of the run's code. */
+  readonly archive?: string | undefined;
+  /** Set for a deleted run. It is pending until all providers have confirmed. */
+  readonly deletion?: (Pick<Deletion, "group"> & { readonly isPending: boolean }) | undefined;
   /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;
 }

@@ -1,4 +1,4 @@
-import { DekuperError, type Digest, msg, onCommandLine, setting } from "@dekuper/protocol";
+import { curvesCsv, DekuperError, type Digest, msg, onCommandLine, setting } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
@@ -12,6 +12,7 @@ import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
+import { deletedRunError } from "./deletion/tombstone.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
 import type { RunGroup } from "./groups/group.ts";
@@ -28,6 +29,7 @@ import type { Advice } from "./read/advice.ts";
 import type { RunDetails } from "./read/details.ts";
 import type { Metrics } from "./read/metrics.ts";
 import { type LogOptions, RunReader, requireNotSuperseded } from "./read/reader.ts";
+import { fetchSomeFiles, type SomeFiles, type SomeFilesOptions } from "./read/some-files.ts";
 import type { StacksOfWorker } from "./read/stacks.ts";
 import {
   isOpenRequest,
@@ -170,8 +172,10 @@ export class RunHandle {
   }
 
   /** @internal */
-  protected record(): Promise<RunRecord> {
-    return this.#account.load(this.id);
+  protected async record(): Promise<RunRecord> {
+    const record = await this.#account.load(this.id);
+    if (record.deletion) throw deletedRunError(record.name, record.deletion);
+    return record;
   }
 
   /** @internal Unlike `overview`, this does not query the chain. */
@@ -232,8 +236,9 @@ export class RunHandle {
   }
 
   /**
-   * Returns the run's curves so far. They come from `metrics.jsonl`, from TensorBoard, Trainer or Lightning, or from the log. The search
-   * ends once it has a loss and all `wanted` metrics.
+   * Returns the run's curves so far. They come from `metrics.jsonl`, TensorBoard, Trainer, CSV files or the log. The search
+   * ends once it has a loss and all `wanted` metrics. A curve of over 10,000 points is thinned, but keeps its last, lowest
+   * and highest values.
    *
    * @example
    * const lastLoss = (await run.metrics()).get("loss")?.at(-1)?.value;
@@ -253,14 +258,18 @@ export class RunHandle {
     return reader.advice(reader.run.end?.kind ?? (await reader.details()).endKind);
   }
 
-  /** Downloads the output into memory, by path: the verified result, or before that the last snapshot. In Node, `fetch` writes it to disk. */
-  async files(): Promise<ReadonlyMap<string, Uint8Array>> {
+  /**
+   * Downloads the output into memory, by path: the verified result, or before that the last snapshot. `paths` selects files,
+   * folders or globs. In Node, `fetch` writes the output to disk.
+   */
+  async files(paths?: readonly string[]): Promise<ReadonlyMap<string, Uint8Array>> {
     const reader = await this.#reader();
     requireNotSuperseded(reader.run);
-    const sink = memorySink();
+    const sink = { ...memorySink(), selection: paths && { paths } };
     const status = await reader.status();
     if (status !== undefined) await reader.preview(status, sink);
-    if (status?.result && this.#account.host.files.deliver === undefined) await reader.markDelivered();
+    if (status?.result && !paths && this.#account.host.files.deliver === undefined)
+      await reader.markDelivered();
     return sink.files;
   }
 
@@ -304,6 +313,29 @@ export class RunHandle {
     const delivery = await this.#supervisor.fetch(to, this.#signal);
     if ((await this.record()).isDelivered) await this.#close(this.#signal);
     return delivery;
+  }
+
+  /**
+   * Downloads some files, folders or globs of the result into any folder, where each keeps its path. Unlike `fetch`, this is
+   * no delivery. Throws `NOT_FOUND` if a path matches nothing, and `PATH_INVALID` if a file would replace a different one.
+   *
+   * @example
+   * await run.fetchFiles(["scores.json", "plots/*.png"], "report");
+   */
+  async fetchFiles(paths: readonly string[], to: string, options: SomeFilesOptions = {}): Promise<SomeFiles> {
+    const sink = this.#account.host.files.plainFolder?.(to, { paths });
+    if (sink === undefined) throw new DekuperError("USAGE", "A page has no folders. Use `files(paths)`.");
+    return fetchSomeFiles(await this.#reader(), sink, { ...options, signal: this.#signal });
+  }
+
+  /**
+   * Yields every point of the run's curves as CSV, piece by piece: a row for each step, and a column for each metric.
+   *
+   * @example
+   * await writeFile("curves.csv", run.metricsCsv());
+   */
+  async *metricsCsv(wanted: readonly string[] = []): AsyncGenerator<string, void, undefined> {
+    yield* curvesCsv(await (await this.#reader()).curves({ wanted, fetchesFiles: true }));
   }
 
   /** @internal Downloads the last output snapshot of a run that has no result, and returns it with its folder. */

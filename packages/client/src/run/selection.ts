@@ -62,12 +62,15 @@ export function selectRuns(
       if (isAlways || newer < newest || matches.has(machine))
         for (const head of machine.heads) chosen.add(head);
       else for (const { taskId } of machine.tasks) skipped.add(taskId);
-      if (!isAlways && machine.tasks.length > 0) newer++;
+      if (!isAlways && machine.tasks.length > 0 && !isDeleted(machine)) newer++;
     }
   }
   for (const { orders = [] } of chosen) for (const order of orders) skipped.delete(order);
   return { heads: heads.filter((head) => chosen.has(head)), skipped };
 }
+
+const isDeleted = ({ heads }: Machine): boolean =>
+  heads.length > 0 && heads.every(({ deletion }) => deletion !== undefined);
 
 const isOpenOrManaged = ({ heads, tasks }: Machine): boolean =>
   !tasks.every(isOver) || heads.some(({ isAtRest, parent }) => !isAtRest || parent !== undefined);
@@ -110,9 +113,10 @@ function named(machines: readonly Machine[], key: SpendingKey, wanted: string): 
       isFound = name === label || sanitizeName(name) === label;
       return isFound;
     }
-    const fresh = heads.filter(({ name, trial, origin: { project, root, startedIn } }) => {
+    const fresh = heads.filter(({ name, trial, deletion, origin: { project, root, startedIn } }) => {
       // Every attempt counts towards a group's cost.
       if (trial?.sweep === wanted) return true;
+      if (deletion !== undefined) return name === wanted || deletion.group === wanted;
       if (name !== label && name !== wanted) return false;
       isFound ||= name === wanted && task !== undefined && heads.length === 1;
       const group = [name, project, root, startedIn, task === undefined].join("\0");

@@ -1,6 +1,6 @@
 /** Finds the results that have been paid for, and are still only at their providers. */
 
-import { KEPT_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { isDekuperError, KEPT_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
 import { deletionTimeOf, type SiteStatuses } from "../data/final-checkpoint.ts";
 import { type EndKind, endKindOf } from "../model/ends.ts";
 import { mergeSiteStatuses } from "../model/whole-status.ts";
@@ -30,7 +30,13 @@ export interface UnfetchedResult {
  */
 function mayBeUnfetched(account: Account, run: InternalOverview): boolean {
   const { record, phase, state, end, supervisor, isSuperseded, allowance } = run;
-  if (record?.isDelivered || supervisor !== undefined || isSuperseded || allowance !== undefined)
+  if (
+    record?.isDelivered ||
+    record?.deletion ||
+    supervisor !== undefined ||
+    isSuperseded ||
+    allowance !== undefined
+  )
     return false;
   const hasResult = state === "completed" || end?.outcome !== undefined;
   return (phase === "ended" || phase === "warm") && hasResult && !isResultGone(account, run);
@@ -48,6 +54,7 @@ export async function findUnfetchedResults(
   const candidates = runs.filter((run) => mayBeUnfetched(account, run));
   const found = candidates.map(async (run, at): Promise<UnfetchedResult[]> => {
     const sites = at < MAX_ASKED_RUNS ? await askProviders(account, run, signal) : [];
+    if (sites === undefined) return [];
     const [status, keptUntil] = [mergeSiteStatuses(sites), deletionTimeOf(sites)];
     const { record, end } = run;
     if (status?.result === undefined)
@@ -63,20 +70,26 @@ export async function findUnfetchedResults(
   return (await Promise.all(found)).flat();
 }
 
-function askProviders(
+/** Returns undefined if a provider no longer has the run, as after a deletion from another machine. */
+async function askProviders(
   account: Account,
   { consumer, leases, record }: InternalOverview,
   signal: AbortSignal | undefined,
-): Promise<SiteStatuses> {
+): Promise<SiteStatuses | undefined> {
   const { links } = account.access(consumer);
+  let isGone = false;
   const asking = leases.map((lease) =>
     askStatus(links, lease, signal, STATUS_TIMEOUT_MS).then(
       // A kept machine may have the result of another run.
       (status) => (record?.run && status.round !== record.run.round ? undefined : status),
-      () => undefined, // the record decides then
+      (error: unknown) => {
+        isGone ||= isDekuperError(error, "NOT_FOUND") && error.details.from === "node";
+        return undefined; // otherwise the record decides
+      },
     ),
   );
-  return Promise.all(asking);
+  const sites = await Promise.all(asking);
+  return isGone ? undefined : sites;
 }
 
 /**

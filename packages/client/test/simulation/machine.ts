@@ -153,6 +153,7 @@ export class Machine {
       },
       loadInputs: ({ task }) => program.read(() => task?.inputs && this.#inputs.get(task.inputs)),
       dropInputs: (id) => program.read(() => void this.#inputs.delete(id)),
+      erase: async () => undefined, // no history deletes a run
       pinInputs: async () => ({
         remoteInputs: [],
         runInputs: { inputs: [], parts: [], pinned: [], size: 0 },

@@ -4,7 +4,7 @@ import { MAX_JOBS } from "../chain/result.ts";
 import { leaseRefSchema } from "./run-status.ts";
 
 /** Maximum number of runs in one `delete` request. */
-export const MAX_DELETED_RUNS = 100;
+const MAX_DELETED_RUNS = 100;
 
 /**
  * Deletes the files, logs, settings and keys of runs. It stops nothing: a run that still has its pods is deleted when they

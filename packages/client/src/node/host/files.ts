@@ -7,7 +7,7 @@ import type { Hex } from "viem";
 import { RECEIPT_PATH } from "../../data/sink.ts";
 import type { HostFiles, RecordStore } from "../../run/host.ts";
 import { type RunRecord, runOf } from "../../run/record.ts";
-import { loadSelectedRecords } from "../../run/record-heads.ts";
+import { headOf, loadSelectedRecords, readHeads } from "../../run/record-heads.ts";
 import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
 import { openCheckpointStore } from "../checkpoint-folder.ts";
@@ -19,11 +19,12 @@ import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { taskRebuilder } from "../older-formats/task-from-file.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
+import { plainFolderSink } from "../plain-folder-sink.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
 import { listWrittenFiles } from "../written-files.ts";
-import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
+import { checkpointsFolder, pathsOf, removeCopy } from "./copy-folders.ts";
 import { importControllerCopies } from "./held-copies.ts";
 
 /** Returns the default name of a run's result folder: `NAME-1234abcd`. Later runs on a kept machine add their number. */
@@ -93,6 +94,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     defaultFolder,
     requireFree: async (folder, salt) => void (await folderSink(folder, { salt })),
     output: (record, folder = record.folder ?? defaultFolder(record)) => sinkFor(record, resolve(folder)),
+    plainFolder: plainFolderSink,
     outputCopy: async (record) => {
       const { folder } = record;
       const later = folder === undefined ? undefined : await laterIn(folder, record);
@@ -114,6 +116,20 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),
     loadInputs: async ({ task }) => task?.inputs && readInputsCopy(inputsAt(task.inputs)),
     dropInputs: (id) => rm(inputsAt(id), { recursive: true, force: true }).catch(() => undefined),
+    erase: async (records, open) => {
+      const shared = new Set(open.flatMap((record) => pathsOf(state, record)));
+      for (const path of new Set(records.flatMap((record) => pathsOf(state, record))))
+        if (!shared.has(path)) await removeCopy(path);
+      // Runs that have ended share the archive of their code too.
+      const ids = new Set(records.map(({ id }) => id));
+      const others = [...(await readHeads(store, false)), ...open.map(headOf)].filter(
+        ({ id }) => !ids.has(id),
+      );
+      const archives = new Set(others.map(({ archive }) => archive));
+      for (const { archive } of records.map(headOf))
+        if (archive && !archives.has(archive))
+          await rm(join(state, "sources", `${archive}.zip`), { force: true });
+    },
     hubLogin: () => readHubLoginForInputs(env),
     pinInputs: (context) => pinRemoteInputs({ ...context, env }),
     rebuildTask: taskRebuilder({ env, memoFolder, inputsAt }),

@@ -1,4 +1,4 @@
-import { mkdirSync, watch } from "node:fs";
+import { mkdirSync, rmSync, watch } from "node:fs";
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -61,6 +61,9 @@ export function recordFolder(
       const wasClosed = tryReadRecord(RUN_RECORD_FORMAT, path)?.isClosed;
       writeRecord(RUN_RECORD_FORMAT, path, toStored(record));
       if (wasClosed) index.noteChange();
+      if (record.deletion === undefined) return;
+      index.discard();
+      rmSync(`${path}.damaged.backup`, { force: true });
     },
     all: async (isStrict) => (await listIds()).flatMap((id) => read(id, isStrict) ?? []),
     heads: async (isStrict) =>

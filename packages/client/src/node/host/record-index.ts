@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync, rmSync, statSync } from "node:fs";
 import { tryParseJson } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { RecordHead } from "../../run/record.ts";
@@ -66,6 +66,11 @@ export class RecordIndex {
   noteChange(): void {
     this.#comparedAt = undefined;
     tryOrUndefined(() => replaceFile(this.#mark, "", false));
+  }
+
+  /** Deletes the stored index, whose outdated summaries include command lines. */
+  discard(): void {
+    rmSync(this.#path, { force: true });
   }
 
   #save(entries: Entries): void {

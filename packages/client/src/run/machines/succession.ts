@@ -4,26 +4,32 @@
  */
 
 import type { RecordStore } from "../host.ts";
-import type { RunRecord } from "../record.ts";
+import { type RunRecord, runOf } from "../record.ts";
 import { loadSelectedRecords } from "../record-heads.ts";
 
 /** Tells whether a run has ended, and has yet to learn whether another job takes its machine. */
-export const isHoldingMachine = (record: RunRecord): boolean =>
-  record.run?.handOver !== undefined && record.run.handOver.isTaken !== true;
+export function isHoldingMachine(record: RunRecord): boolean {
+  const { handOver } = runOf(record) ?? {};
+  return handOver !== undefined && handOver.isTaken !== true;
+}
 
 /** Names a run's place on its current lease. */
-export const jobKeyOf = ({ run }: RunRecord): string =>
-  `${run?.leases[0]?.taskId} ${run?.leases[0]?.job ?? 1}`;
+export function jobKeyOf(record: RunRecord): string {
+  const [lease] = runOf(record)?.leases ?? [];
+  return `${lease?.taskId} ${lease?.job ?? 1}`;
+}
 
 /** Returns the `jobKeyOf` the run whose machine this one has taken. */
-export const predecessorKeyOf = ({ run }: RunRecord): string | undefined =>
-  run?.rerun?.job === undefined ? undefined : `${run.rerun.taskId} ${run.rerun.job - 1}`;
+export function predecessorKeyOf(record: RunRecord): string | undefined {
+  const { rerun } = runOf(record) ?? {};
+  return rerun?.job === undefined ? undefined : `${rerun.taskId} ${rerun.job - 1}`;
+}
 
 /** Finds the job that has taken a run's machine, or is about to. It reads the records of all jobs on that lease. */
 export async function findNextJob(store: RecordStore, record: RunRecord): Promise<RunRecord | undefined> {
   const order = record.run?.leases[0]?.taskId;
   const jobs = await loadSelectedRecords(store, false, (heads) =>
-    heads.filter(({ orders }) => orders?.[0] === order),
+    heads.filter(({ orders }) => order !== undefined && orders?.includes(order)),
   );
   return jobs.find((other) => predecessorKeyOf(other) === jobKeyOf(record));
 }

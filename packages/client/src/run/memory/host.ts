@@ -14,7 +14,7 @@ import { RunCopies } from "./copies.ts";
 /** The part of a host that gives a page its own copies of each run's output and checkpoints, so that the run can outlive its provider. */
 const filesInMemory = (
   copiesOf: (id: Hex) => RunCopies,
-): Omit<HostFiles, "saveInputs" | "loadInputs" | "dropInputs"> => ({
+): Omit<HostFiles, "saveInputs" | "loadInputs" | "dropInputs" | "erase"> => ({
   arePrivate: true,
   output: async ({ id }) => copiesOf(id).output,
   outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
@@ -40,6 +40,8 @@ interface TaskSources {
   inputsOf(run: LocalRun): Promise<SourceFolder | undefined>;
   /** Needed for a run that was stored without its task. `consumer` is the key that ordered it. */
   taskOf(run: LocalRun, consumer: Address, signal?: AbortSignal): Promise<PreparedTask | undefined>;
+  /** Deletes what the page has stored of these runs, besides their records. */
+  erase(runs: readonly LocalRun[]): Promise<void>;
 }
 
 /** The files of a host that needs no copy of a task's inputs, because it can build them again. */
@@ -47,6 +49,7 @@ export const filesFromSources = (copiesOf: (id: Hex) => RunCopies, sources: Task
   ...filesInMemory(copiesOf),
   saveInputs: async () => undefined,
   dropInputs: async () => undefined,
+  erase: (records) => sources.erase(records.map(localRunOf)),
   loadInputs: (record) => sources.inputsOf(localRunOf(record)),
   rebuildTask: (record, _, signal) => sources.taskOf(localRunOf(record), record.consumer, signal),
 });
@@ -81,6 +84,13 @@ export function memoryHost(): Host {
       saveInputs: async (id, folder) => void inputs.set(id, folder),
       loadInputs: async ({ task }) => task?.inputs && inputs.get(task.inputs),
       dropInputs: async (id) => void inputs.delete(id),
+      erase: async (erased, open) => {
+        const shared = new Set(open.map(({ task }) => task?.inputs));
+        for (const { id, task } of erased) {
+          copies.delete(id);
+          if (task?.inputs && !shared.has(task.inputs)) inputs.delete(task.inputs);
+        }
+      },
     },
   };
 }

@@ -1,0 +1,70 @@
+/**
+ * What this machine keeps of a deleted run. Its orders stay on the chain, so without a record they would come back as
+ * another machine's run, and the runs that shared its machine would inherit its cost. A *tombstone* is therefore a closed
+ * record with no more than the chain shows, plus the leases whose providers have yet to confirm the deletion.
+ */
+
+import { DekuperError, jobRefOf } from "@dekuper/protocol";
+import type { NodeLeaseRef } from "../../model/run.ts";
+import { newRecord } from "../phase.ts";
+import {
+  type Deletion,
+  type LeaseToDelete,
+  ordersIn,
+  type RecordHead,
+  type RunRecord,
+  runOf,
+} from "../record.ts";
+
+/** Returns a run's leases at all its providers. `heads` must include the other runs of its kept machine. */
+export function leasesToDelete(record: RunRecord, heads: readonly RecordHead[]): LeaseToDelete[] {
+  const { run, foreign, consumer, round = 1 } = record;
+  const refOf = ({ node, taskId, index }: NodeLeaseRef) => ({ node, taskId, index, consumer });
+  if (run === undefined) return (foreign?.leases ?? []).map(refOf);
+  const all = [...(run.former ?? []), ...run.leases];
+  const reused = run.rerun?.taskId;
+  const reruns = heads.filter(
+    (head) => head.taskId === run.taskId && head.rerun?.taskId === reused && (head.round ?? 1) <= round,
+  );
+  // A kept machine's earlier leases are those of the runs before this one.
+  const since = Math.max(
+    0,
+    all.findIndex(({ taskId }) => taskId === reused),
+  );
+  return all.slice(since).map((lease) => ({
+    ...refOf(lease),
+    provider: lease.provider,
+    round: lease.job ?? (lease.taskId === reused ? reruns.length + 1 : 1),
+  }));
+}
+
+export function tombstoneOf(record: RunRecord, deletion: Deletion): RunRecord {
+  const { id, consumer, parent, controller, name, createdAt, reuses, end, wishes } = record;
+  const run = runOf(record);
+  const { kind = "unknown", at = deletion.at } = end ?? {};
+  return newRecord({
+    ...{ id, consumer, parent, controller, name, createdAt, reuses, deletion },
+    round: record.round ?? (run?.spec?.keep === undefined ? undefined : 1),
+    foreign: run && {
+      taskId: run.taskId,
+      leases: run.leases.map((lease) => ({ ...jobRefOf(lease), node: lease.node })),
+      later: ordersIn(record).filter((order) => order !== run.taskId),
+      rerun: run.rerun,
+      handOver: run.handOver,
+    },
+    wishes: wishes.filter((request) => request.kind === "stop" && request.refusal === undefined),
+    end: { kind, words: "", at },
+    isClosed: true,
+  });
+}
+
+/** Shortens a run's id, preserving the suffix that numbers the runs of a kept machine. */
+export const shortIdOf = (id: string): string => id.slice(0, 10) + id.slice(66);
+
+export function deletedRunError(name: string, { runId, at }: Deletion): DekuperError {
+  const day = new Date(at * 1000).toISOString().slice(0, 10);
+  return new DekuperError("NOT_FOUND", `${name} (${shortIdOf(runId)}) was deleted on ${day}.`, {
+    details: { run: runId, isDeleted: true },
+    hint: "Only its result folder and its payments remain.",
+  });
+}
