@@ -6,13 +6,13 @@ import { counted } from "../../ui/count.ts";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
-import { useRunsWithAllowances } from "../supervisor/run-queries.ts";
+import { useBilledRuns } from "../supervisor/run-queries.ts";
 
 const MAX_SHOWN_GROUPS = 10;
 
 /** Shows spending grouped by allowance and by run name, most expensive first. */
 export function Spending({ token }: { token: Token }) {
-  const spending = spendingOf(useRunsWithAllowances().data ?? []);
+  const spending = spendingOf(useBilledRuns().data ?? []);
   if (spending.length === 0) return null;
   const byAllowance = spending.map(
     ({ allowance, runs }): SpendingGroup => [allowance ?? "Your own runs", runs],

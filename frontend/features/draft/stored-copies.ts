@@ -3,6 +3,7 @@
  * needs its copy only to be run again, so the newest are retained up to a size limit. If any run record is unreadable,
  * nothing is deleted.
  */
+import type { LocalRun } from "@dekuper/client/internal/runs";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import { readRunsOfAllMarkets } from "../storage/stored-runs.ts";
@@ -68,6 +69,18 @@ export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
     for (const key of await fileSetStore.keysStartingWith("files 0x"))
       if (!needed.has(key.slice("files ".length) as Hex)) await fileSetStore.delete(key);
   });
+
+/** Deletes the stored drafts of runs that are being deleted, with their files, unless another run has the same. */
+export async function deleteDraftsOf(runs: readonly Pick<LocalRun, "id" | "origin">[]): Promise<void> {
+  const ids = new Set(runs.map(({ id }) => id));
+  const others = (await readRunsOfAllMarkets())?.filter(({ id }) => !ids.has(id));
+  const shared = new Set(others?.map(({ origin }) => origin.draft));
+  await navigator.locks.request(COPIES_LOCK, async () => {
+    for (const draft of new Set(runs.map(({ origin }) => origin.draft)))
+      if (draft && !shared.has(draft)) await encryptedDraftStore.delete(`sealed ${draft}`);
+  });
+  await deleteUnneededCopies();
+}
 
 /** Finds which drafts are in use, from the runs of all markets. Returns undefined if any run is unreadable. */
 async function readDraftUsage(): Promise<Map<string, DraftUsage> | undefined> {

@@ -25,6 +25,7 @@ import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { RerunActions } from "./again.tsx";
+import { DeleteButton } from "./delete-button.tsx";
 import { ExtendButton } from "./extend-button.tsx";
 import { MoveButton } from "./move-button.tsx";
 import { RunNotices } from "./notices.tsx";
@@ -69,6 +70,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             )}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
             {!words.isLive && !words.hasFailed && <RerunActions {...shown} words={words} />}
+            {!words.isLive && <DeleteButton name={run.name} runs={[run]} />}
           </div>
         )}
       </div>

@@ -16,6 +16,7 @@ import { Section } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { formatMetricValue } from "../charts/curve.ts";
+import { DeleteButton } from "../run/delete-button.tsx";
 import { describeMachine } from "../run/use-spec.ts";
 import type { RunListEntries } from "../watch/entries.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
@@ -35,11 +36,15 @@ interface SweepSummaryProps {
 
 /** A sweep's trials, best first, or the members of a task with roles. Each has its result and its cost, below the total. */
 export function SweepSummary({ id, all, entries, reader, token, now }: SweepSummaryProps) {
+  const attempts = useMemo(
+    () => all.filter((run) => trialOf(run, entries)?.sweepId === id),
+    [id, all, entries],
+  );
   const sweep = useMemo(() => {
-    const runs = all.filter((run) => run.isListed && trialOf(run, entries)?.sweepId === id);
+    const runs = attempts.filter(({ isListed }) => isListed);
     const name = runs[0] && trialOf(runs[0], entries)?.sweep;
     return name === undefined ? undefined : summarizeSweep(id, name, runs, entries);
-  }, [id, all, entries]);
+  }, [id, attempts, entries]);
   useEffect(() => reader?.want(sweep?.runs ?? [], "values"), [reader, sweep]);
   const [wantsFailed, setWantsFailed] = useState(false);
   const isFiltered = wantsFailed && sweep?.tally.failed !== undefined;
@@ -79,7 +84,12 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
   return (
     <Section
       title={`${sweep.hasRoles ? "Members of" : ranking?.isRanked ? "Sweep" : "List"} ${sweep.name}`}
-      aside={<strong>{`Total: ${formatMoney(sweep.cost, token)}${isActive ? " so far" : ""}`}</strong>}
+      aside={
+        <span className="row">
+          <strong>{`Total: ${formatMoney(sweep.cost, token)}${isActive ? " so far" : ""}`}</strong>
+          {!isActive && <DeleteButton size="small" name={sweep.name} runs={attempts} />}
+        </span>
+      }
     >
       {ranking && (
         <div className="row spread">

@@ -3,7 +3,7 @@ import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
 import { useReplacedKeyMarks } from "../account/use-replaced-marks.ts";
 import { useMarket } from "../market/market-provider.tsx";
-import { useRuns } from "../supervisor/run-queries.ts";
+import { usePendingDeletions, useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** Runs on every page while the user is signed in. It supervises unfinished runs, and shows their events in the tab's title. */
@@ -13,6 +13,7 @@ export function Background() {
   const { data: runs } = useRuns();
   const [news, setNews] = useState<string>();
   useReplacedKeyMarks();
+  usePendingDeletions();
   // Errors are ignored here, because the pages report problems with the chain themselves.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {

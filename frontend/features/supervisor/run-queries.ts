@@ -15,7 +15,7 @@ export function useRuns() {
   const { key } = useKey();
   return usePolledQuery(
     ["runs", key?.account.address],
-    key && dekuper ? () => dekuper.account.list() : skipToken,
+    key && dekuper ? () => dekuper.listOwn() : skipToken,
     1_500,
     8_000,
   );
@@ -27,6 +27,22 @@ export function useRunsWithAllowances(isWanted = true) {
   const { key } = useKey();
   const read = key && dekuper && isWanted ? () => dekuper.list() : skipToken;
   return usePolledQuery(["runs", key?.account.address, "with allowances"], read, 3_000, 30_000);
+}
+
+/** Like `useRunsWithAllowances`, but with the deleted runs, whose payments remain. */
+export function useBilledRuns() {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  const read = key && dekuper ? () => dekuper.listBilled() : skipToken;
+  return usePolledQuery(["runs", key?.account.address, "billed"], read, 3_000, 30_000);
+}
+
+/** Returns the providers that have not confirmed a deletion, and asks them again from time to time. */
+export function usePendingDeletions() {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  const read = key && dekuper ? () => dekuper.retryDeletions({ isBackground: true }) : skipToken;
+  return usePolledQuery(["deletions", key?.account.address], read, 10_000, 60_000);
 }
 
 export function useAllowances() {
@@ -66,7 +82,9 @@ export function useRun(id: string) {
   const own =
     (list.data && findByIdPrefix(list.data, id)) || (list.data && !list.isPending ? null : undefined);
   const isStrange = key === undefined || own === null;
-  const read = dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: [] }) : skipToken;
+  // With the account's own runs, the search also tells of one that was deleted.
+  const read =
+    dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: key ? undefined : [] }) : skipToken;
   const other = usePolledQuery(["run", id], read, 1_500, 8_000);
   if (!isStrange) return { ...list, data: own };
   return { ...other, data: isHash(id) ? other.data && { ...other.data, name: "Run" } : null };

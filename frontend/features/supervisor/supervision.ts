@@ -66,6 +66,7 @@ export class Supervision {
     const files = browserFiles(
       (id) => this.copiesOf(id),
       () => this.dekuper.account,
+      (id) => this.#eraseCopies(id),
     );
     const host = { clock: systemClock, locks: browserLocks, store, files };
     this.dekuper = new Dekuper(host, [{ key, market, links }, ...former.map(signerOf)], {
@@ -102,8 +103,18 @@ export class Supervision {
   }
 
   deleteCopies(id: Hex): void {
+    this.#eraseCopies(id).catch(() => undefined); // what is left expires
+  }
+
+  async #eraseCopies(id: Hex): Promise<void> {
     this.#copies.delete(id);
-    this.#backups?.delete(id).catch(() => undefined); // what is left expires
+    await this.#backups?.delete(id);
+  }
+
+  /** Deletes runs here and at their providers. The user has seen what is lost with them. */
+  async delete(runs: readonly RunOverview[]): Promise<void> {
+    await this.dekuper.delete(runs, { force: true, signal: this.signal });
+    for (const run of runs) this.#watches.delete(idOf(run));
   }
 
   watchOf(run: RunOverview): RunViewStore {

@@ -69,6 +69,12 @@ export async function persistEntry(id: Hex, change: RunListEntry): Promise<void>
   );
 }
 
+export async function deleteEntry(id: Hex): Promise<void> {
+  await load();
+  cachedEntries.delete(id);
+  await navigator.locks.request(`dekuper.entry ${id}`, () => store.delete(`entry ${id}`));
+}
+
 export const metricsEntryOf = (figures: MetricCurves): RunListEntry => ({
   last: outlinesOf(figures),
   hasExtremes: true,

@@ -25,6 +25,7 @@ export const summaries = {
   get: (key: string): Promise<Summary | undefined> => store.get(`summary ${key}`),
   put: (key: string, { figures, lastLine }: Summary): Promise<void> =>
     store.put(`summary ${key}`, { figures: downsampleMetrics(figures, MAX_CACHED_POINTS), lastLine }),
+  delete: (key: string): Promise<void> => store.delete(`summary ${key}`),
 };
 
 /** Returns the cache key for the part of a run that took place at a former provider. */

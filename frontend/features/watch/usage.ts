@@ -15,6 +15,10 @@ const keyOf = (id: Hex, { taskId }: NodeLeaseRef): string => `usage ${id} ${task
 export const cachedUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
   store.get(keyOf(id, lease));
 
+export async function deleteUsage(id: Hex): Promise<void> {
+  for (const key of await store.keysStartingWith(`usage ${id} `)) await store.delete(key);
+}
+
 /** Fetches and caches the resource usage of a run's first worker. Returns the cached usage if the provider does not answer. */
 export async function readUsage(
   { links }: AccountSigner,
