@@ -60,6 +60,14 @@ export async function findListedTask(
   return async (words, options, here = process.cwd()) => {
     if (words.length === 0) return taskForCommand(commands, { ...options, name, isList: true }, here);
     const task = await findTask(words, options, here);
+    if (task.arguments !== undefined)
+      throw new DekuperError(
+        "USAGE",
+        "--commands has the whole commands, so no arguments can follow the task file.",
+        {
+          hint: "Write them into each line, or beside $SWEEP_ARGS in the task's command.",
+        },
+      );
     const isTyped = task.inference !== undefined || SCRIPT_EXTENSION.test(words[0] ?? "");
     if (!isTyped) return { ...task, commands };
     if (task.array === undefined && task.file && hasSweepPlaceholder(task.file)) return { ...task, commands };

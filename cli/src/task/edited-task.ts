@@ -3,7 +3,14 @@ import { basename, dirname, relative, resolve, sep } from "node:path";
 import { projectFiles } from "@dekuper/client/node";
 import { interpreterPrefixFor, quotedArgument, splitAtArguments } from "@dekuper/project/command";
 import { gitIgnoredInputWarnings, resolveCommandPaths } from "@dekuper/project/paths";
-import { DekuperError, isListOfLines, shellQuote, type TaskFile } from "@dekuper/protocol";
+import {
+  DekuperError,
+  isListOfLines,
+  isRemote,
+  shellQuote,
+  type TaskFile,
+  type TaskWarning,
+} from "@dekuper/protocol";
 
 /** Matches the interpreter that `interpreterPrefixFor` puts at the start of a task file's command. */
 const INTERPRETER_PREFIX = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;
@@ -41,11 +48,31 @@ export async function applyScriptInvocation(file: TaskFile, typed: ScriptInvocat
     ? await projectFiles(dirname(script)).read(basename(script), MAX_SCRIPT_SCAN_BYTES)
     : undefined;
   const starter = source && interpreterPrefixFor(new TextDecoder().decode(source));
-  const whole = file.inputs?.find(({ from, to }) => to === "" || (from === "." && to === undefined));
-  const root = resolve(dirname(path), whole?.from ?? ".");
   const quote = (words: readonly string[] | undefined) => words?.map((one) => quotedArgument(one, variables));
-  if (args === undefined || whole === undefined || !containsPath(root, here))
-    return replaceScriptArguments(file, typed, quote(args), starter);
+  const paths = args && (await resolveTypedPaths(file, path, here, args));
+  if (paths === undefined) return replaceScriptArguments(file, typed, quote(args), starter);
+  return {
+    ...replaceScriptArguments(file, typed, quote(paths.args), starter),
+    inputs: paths.inputs,
+    inferred: { hasFile: true, warnings: paths.warnings },
+  };
+}
+
+/**
+ * Rewrites the paths among arguments that were typed in the folder `here`, and adds the git-ignored ones to the task's inputs.
+ * Returns undefined unless the task at `path` uploads a whole project that contains this folder.
+ */
+export async function resolveTypedPaths(
+  file: TaskFile,
+  path: string,
+  here: string,
+  args: readonly string[],
+): Promise<{ args: string[]; inputs: TaskFile["inputs"]; warnings: TaskWarning[] } | undefined> {
+  const whole = file.inputs?.find(
+    ({ from, to }) => !isRemote(from) && (to === "" || (from === "." && to === undefined)),
+  );
+  const root = resolve(dirname(path), whole?.from ?? ".");
+  if (whole === undefined || !containsPath(root, here)) return undefined;
   const folder = relativePosixPath(root, here);
   const start = /^cd (.*?) && /.exec(commandTextOf(file))?.[1] ?? "";
   const isElsewhere = start !== (folder && shellQuote(folder));
@@ -54,9 +81,9 @@ export async function applyScriptInvocation(file: TaskFile, typed: ScriptInvocat
     .filter((one) => one.isIgnored)
     .map((one) => ({ from: relative(dirname(path), resolve(root, one.path)), to: one.path }));
   return {
-    ...replaceScriptArguments(file, typed, quote(paths.words.slice(1)), starter),
+    args: paths.words.slice(1),
     inputs: [...(file.inputs ?? []), ...ignored],
-    inferred: { hasFile: true, warnings: [...paths.warnings, ...gitIgnoredInputWarnings(paths)] },
+    warnings: [...paths.warnings, ...gitIgnoredInputWarnings(paths)],
   };
 }
 

@@ -7,6 +7,7 @@
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask } from "@dekuper/client";
+import { isOverride } from "@dekuper/client/internal/tasks";
 import { projectFiles } from "@dekuper/client/node";
 import { approveSavedAccess } from "@dekuper/client/node/internal/access";
 import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal/tasks";
@@ -41,13 +42,13 @@ export interface ScriptOptions
   readonly shell?: Shell | undefined;
 }
 
-/** Resolves arguments to a task, relative to the working directory `here`. Throws `USAGE` if arguments follow a task file. */
+/** Resolves arguments to a task, relative to the working directory `here`. */
 export async function findTask(
   words: readonly string[],
   options: ScriptOptions,
   here = process.cwd(),
 ): Promise<ResolvedTask> {
-  const [named = "", argument] = words;
+  const [named = "", ...args] = words;
   parseFlagValue("--gpu", () => parseGpu(options.gpu ?? 0));
   const batch = slurmCommandOf(words, options.slurm);
   if (batch !== undefined) return taskForSlurmScript(batch, options, here);
@@ -59,21 +60,21 @@ export async function findTask(
     facts !== undefined &&
     !facts.isDirectory() &&
     !(facts.isFile() && (await hasExecutableHeader(resolve(here, named))));
-  if (mayBeCommand && !isFile && !/^\S*\.(ya?ml|json)$/i.test(named))
-    return taskForCommand(words, options, here);
-  if (argument === undefined) return { path: named };
-  throw new DekuperError(
-    "USAGE",
-    facts === undefined
-      ? `${named} is no script and no task file.`
-      : `${argument} goes with a script, such as train.py.`,
-    {
-      hint:
-        facts === undefined
-          ? `Put -- before a command: dekuper run -- ${words.map(shellQuote).join(" ")}`
-          : `Write all arguments into \`command\` of ${named}.`,
-    },
-  );
+  const isTaskFile = isFile || /^\S*\.(ya?ml|json)$/i.test(named);
+  if (mayBeCommand && !isTaskFile) return taskForCommand(words, options, here);
+  if (args.length === 0) return { path: named };
+  if (isTaskFile && (options.afterDashes ?? 0) >= args.length) {
+    const hasOverrides = sweepVariableNames(options).some(isOverride);
+    return { path: named, arguments: { args, here, variables: sweepVariableNames(options), hasOverrides } };
+  }
+  const [file, ...rest] = words.map(shellQuote);
+  throw !isTaskFile
+    ? new DekuperError("USAGE", `${named} is no script and no task file.`, {
+        hint: `Put -- before a command: dekuper run -- ${file} ${rest.join(" ")}`,
+      })
+    : new DekuperError("USAGE", `The arguments for the command of ${named} must follow --.`, {
+        hint: `dekuper run ${file} -- ${rest.join(" ")}`,
+      });
 }
 
 async function hasExecutableHeader(path: string): Promise<boolean> {

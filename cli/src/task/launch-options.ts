@@ -9,6 +9,7 @@ import { withNetworkAccess } from "./network-access.ts";
 import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
 import { askAboutStrangers } from "./strangers.ts";
 import { type ResolvedTask, type TaskFlags, taskFlagsOf, withTaskFlags } from "./task-flags.ts";
+import { withTypedArguments } from "./typed-arguments.ts";
 
 /** Converts the command-line flags to the SDK's task options. `overrides` replace flags, and a plan sets `isLaunch` to false. */
 export async function taskOptionsOf(
@@ -34,7 +35,10 @@ export async function taskOptionsOf(
     ...context.options,
     ...overrides,
   };
-  const file = await withTaskFlags({ env: context.env, options }, task.path, task.file);
+  const file = await withTypedArguments(
+    task,
+    await withTaskFlags({ env: context.env, options }, task.path, task.file),
+  );
   const typed = taskFlagsOf({ env: context.env, options });
   context.out.caller = { ...context.out.caller, typed, isInferred: task.inference !== undefined };
   const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));

@@ -7,7 +7,7 @@ import { belongsToProject, isConcealed, type LocalRun } from "@dekuper/client/in
 import { describeCommand } from "@dekuper/client/internal/tasks";
 import { readTaskFile } from "@dekuper/client/node";
 import { originOf } from "@dekuper/client/node/internal/storage";
-import { splitAtArguments } from "@dekuper/project/command";
+import { commandOf, splitAtArguments } from "@dekuper/project/command";
 import { DekuperError, isDekuperError, isRemote, parseGpu, slugify } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { REPEATABLE_OPTION } from "../context/handler.ts";
@@ -132,8 +132,41 @@ export async function settingsToKeep(
   return { ...Object.fromEntries(untyped), ...kept };
 }
 
+/** Returns the arguments to repeat if the script or task file `named` is resumed without any. */
+export async function resumedArgumentsOf(
+  context: CommandContext,
+  task: ResolvedTask,
+  named: string,
+  resumed: ResumedRun,
+): Promise<string[]> {
+  const line = resumed.local?.origin.again;
+  if (task.inference && task.file?.inferred?.hasFile)
+    return argumentsToKeep(named, await commandOfResumed(context, resumed), line, context.env);
+  // A script's edited task file has its own arguments.
+  if (task.path !== named) return [];
+  if (line !== undefined) return taskArgumentsToKeep(named, line, context.env);
+  const own = commandOf((await readTaskFile(named, { duration: "1h" }).catch(() => undefined)) ?? {})?.text;
+  const command = await commandOfResumed(context, resumed);
+  if (own === undefined || !command.startsWith(`${own} `)) return [];
+  throw lostArgumentsError(named, command.slice(own.length));
+}
+
+/** Returns the arguments that followed the task file `path` in a command line. Throws `USAGE` if that was typed elsewhere. */
+export function taskArgumentsToKeep(path: string, line: string, shell: Shell): string[] {
+  const { options, rest } = splitLine(line);
+  const named = unquote(options[2] ?? "", shell, "argument");
+  if (rest.length === 0 || basename(named) !== basename(path)) return [];
+  if (resolve(named) === resolve(path)) return rest.map((word) => unquote(word, shell, "argument"));
+  throw lostArgumentsError(path, ` ${rest.join(" ")}`);
+}
+
+const lostArgumentsError = (path: string, args: string): DekuperError =>
+  new DekuperError("USAGE", `The resumed run gave ${basename(path)} the arguments${args}.`, {
+    hint: "Type them again after --. For none, end the line with --.",
+  });
+
 /** Returns the command of a resumed run, as it is shown. */
-export async function commandOfResumed(context: CommandContext, { local, run }: ResumedRun): Promise<string> {
+async function commandOfResumed(context: CommandContext, { local, run }: ResumedRun): Promise<string> {
   if (local?.launched !== undefined) return describeCommand(local.launched);
   return (run && (await (await context.dekuper()).read(run, context.signal).note())?.command) ?? "";
 }
@@ -154,9 +187,7 @@ export function argumentsToKeep(
     return rest.map(unquoted);
   const args = splitAtArguments(command, script)?.args;
   if (!args) return [];
-  throw new DekuperError("USAGE", `The resumed run gave ${basename(script)} the arguments${args}.`, {
-    hint: "Type them again after --. For none, end the line with --.",
-  });
+  throw lostArgumentsError(script, args);
 }
 
 function requireSecret(name: string, shell: Shell, place: string): string {

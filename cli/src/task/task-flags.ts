@@ -23,6 +23,7 @@ import { applyPackageFlags, packageFlagsToArgs } from "./package-flags.ts";
 import type { ResolvedNodes } from "./provider-flags.ts";
 import { changeEachRole, withOverriddenFlagWarnings } from "./role-flags.ts";
 import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
+import type { TypedArguments } from "./typed-arguments.ts";
 
 /**
  * The environment variable in which the Python package passes task flags as JSON. As command-line arguments, the values of
@@ -53,6 +54,8 @@ export interface ResolvedTask {
   readonly isNew?: boolean;
   /** The task to use instead of reading the file at `path`. */
   readonly file?: TaskFile;
+  /** The arguments that follow a task file, which `file` does not have yet. */
+  readonly arguments?: TypedArguments | undefined;
   /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
   readonly inference?: { readonly root: string };
   /** The id of a run whose result is among the task's local files. */

@@ -14,7 +14,7 @@ import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
 import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
 import { normalizeResumeFlags, type ResumeFlags } from "./resume-flag.ts";
-import { argumentsToKeep, commandOfResumed, findResumedRun, settingsToKeep } from "./resumed-flags.ts";
+import { findResumedRun, resumedArgumentsOf, settingsToKeep } from "./resumed-flags.ts";
 import {
   referToSecrets,
   type Shell,
@@ -30,6 +30,7 @@ import {
   taskFlagsToArgs,
   withTaskFlags,
 } from "./task-flags.ts";
+import { withTypedArguments } from "./typed-arguments.ts";
 
 export interface TaskCommandLineFlags
   extends ScriptOptions,
@@ -46,16 +47,19 @@ export interface TaskCommandLineFlags
   readonly prepared?: ResolvedTask & { readonly again: string };
 }
 
-/** Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it. */
+/**
+ * Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it,
+ * and `saved` the one that runs that file.
+ */
 export async function taskFromCommandLine(
   context: CommandContext,
   words: readonly string[],
   given: TaskCommandLineFlags,
-): Promise<ResolvedTask & { readonly again: string }> {
+): Promise<ResolvedTask & { readonly again: string; readonly saved?: string | undefined }> {
   if (given.prepared !== undefined)
     return {
-      ...given.prepared,
       ...(given.prepared.file && { typed: generatedAccessOf(given.prepared.file) }),
+      ...given.prepared,
     };
   const named = words.length === 1 && words[0] === "" ? [] : words;
   if (named.length === 0 && given.commands === undefined)
@@ -74,8 +78,8 @@ export async function taskFromCommandLine(
   const env = variableNamesOf(flags);
   if (flags.save !== undefined) {
     const options = { ...flags, env: [] } as CommandContext["options"];
-    const file =
-      (await withTaskFlags({ env: {}, options }, found.path, found.file)) ?? (await readTaskFile(found.path));
+    const flagged = await withTaskFlags({ env: {}, options }, found.path, found.file);
+    const file = (await withTypedArguments(found, flagged)) ?? (await readTaskFile(found.path));
     const stored = withSecretsFromShell(env && file.env === undefined ? { ...file, env } : file, context.env);
     await saveTaskAs(flags.save, stored.file, found.path);
     const variables = [...(env ?? []), ...(args.length > 1 ? stored.names : [])];
@@ -101,7 +105,21 @@ export async function taskFromCommandLine(
     isCommand,
     context.env,
   ).replace(" run", " approve");
-  return { ...found, again, recorded, approveWith };
+  const saved =
+    flags.save === undefined || flags.commands !== undefined
+      ? undefined
+      : formatRunCommand([flags.save], withoutSavedFlags(flags), false, context.env);
+  return { ...found, again, recorded, approveWith, saved };
+}
+
+/** Returns the flags that `--save` does not write into the task file. */
+function withoutSavedFlags(flags: TaskCommandLineFlags): TaskCommandLineFlags {
+  const isSaved = ([name, value]: [string, unknown]): boolean =>
+    name !== "env" && taskFlagsToArgs({ [name]: value }).length > 0;
+  return {
+    ...Object.fromEntries(Object.entries(flags).filter((flag) => !isSaved(flag))),
+    afterDashes: undefined,
+  };
 }
 
 /** Values of `--env` may be secrets, so only the names go into task files and run records. */
@@ -125,25 +143,16 @@ async function withResumedSettings(
   const request = { resume, name: own.name, line, isSweep, isEarlier: given.earlier };
   const resumed = await findResumedRun(context, task, request);
   const kept = await settingsToKeep(context, task, resumed, own);
-  const [script = ""] = args;
-  // An edited task file has its own arguments.
-  const isBare =
-    args.length === 1 && given.afterDashes !== 0 && task.inference && task.file?.inferred?.hasFile;
-  const more = isBare
-    ? argumentsToKeep(
-        script,
-        await commandOfResumed(context, resumed),
-        resumed.local?.origin.again,
-        context.env,
-      )
-    : [];
+  const isBare = args.length === 1 && given.afterDashes !== 0;
+  const more = isBare ? await resumedArgumentsOf(context, task, args[0] ?? "", resumed) : [];
   if (Object.keys(kept).length + more.length === 0) return { args, typed: given };
   const shown = formatRunCommand(more, { ...kept, env: variableNamesOf(kept) }, true, context.env);
   context.out.remark(`Keeping the resumed run's settings:${shown.replace("dekuper run", "")}`);
   const added = { ...kept, ...(kept.env && { env: [...kept.env, ...(own.env ?? [])] }) };
   Object.assign(context.options, added);
   context.out.caller = callerOf(context.env, context.options);
-  return { args: [...args, ...more], typed: { ...given, ...added } };
+  const afterDashes = more.length || given.afterDashes;
+  return { args: [...args, ...more], typed: { ...given, ...added, afterDashes } };
 }
 
 /** Builds a `dekuper run` command line without secrets. `isCommand` means that `args` are a plain command, not a script or task file. */

@@ -69,14 +69,14 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       (proposal.roles ? !proposal.price : proposal.offers.length === 0) && proposal.trials > 0 ? 1 : 0,
     print: (out) => {
       if (proposal.roles) printRolesPlan(out, proposal);
-      else if (proposal.trials > 0) printPlan(out, proposal, wanted.again);
+      else if (proposal.trials > 0) printPlan(out, proposal, wanted.saved ?? wanted.again);
       if (trials && proposal.trials > 0) out.line();
       for (const words of trials ? describeSweep(proposal, out.caller) : []) out.paragraph(words);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.warningParagraph("\nStill running under this name:");
       for (const run of others) out.paragraph(describeActiveRun(session, run));
       const command = withOptions(
-        withSlurmFlag(wanted.again, args, task.warnings),
+        wanted.saved ?? withSlurmFlag(wanted.again, args, task.warnings),
         flags.rerun ? "--rerun" : flags.onlyFailed ? "--only-failed" : "",
       );
       if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, flags) : command);

@@ -53,6 +53,7 @@ export {
   COMMAND_KEY,
   describeTrial,
   formatCount,
+  isOverride,
   maskTrialValues,
   parseTrialCode,
   type TrialValues,

@@ -1,19 +1,21 @@
 /**
  * Turns the `command` of a task file (a script, a list of lines or a list of arguments) into the argument list that a pod
- * executes. Restarts and sweeps add arguments, either at a placeholder (`$ON_RESTART`, `$SWEEP_ARGS`) or at the end. Where
- * appended arguments would miss the user's program, such as after a pipe, the placeholder is required.
+ * executes. Restarts, sweeps and the command line add arguments, either at a placeholder (`$ON_RESTART`, `$SWEEP_ARGS`) or at the
+ * end. Where appended arguments would miss the user's program, such as after a pipe, the placeholder is required.
  */
 
 import {
   DekuperError,
   isListOfLines,
+  type Message,
   msg,
   shellQuote,
   subject,
   type TaskFile,
   templates,
 } from "@dekuper/protocol";
-import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
+import { argumentsOf, parseShell, type SimpleCommand } from "../base/shell-syntax.ts";
+import { quotedArgument } from "./command-text.ts";
 import { scriptCommand, shebangOf } from "./interpreter.ts";
 
 /** A task's command in its three forms. */
@@ -30,9 +32,10 @@ type CommandFields = Pick<TaskFile, "command" | "template" | "onRestart">;
 
 const RESTART_PLACEHOLDER = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
 const SWEEP_PLACEHOLDER = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
-/** Utilities that often follow the training step in a script, and would receive appended arguments by mistake. */
-const SHELL_UTILITIES =
-  /^(echo|printf|cp|mv|rm|ls|cat|tar|zip|touch|mkdir|rsync|sleep|true|exit|date|du|aws|nvidia-smi)$/;
+const SWEEP_VARIABLE = "$SWEEP_ARGS";
+/** Commands that prepare or follow the training step in a script, and would receive appended arguments by mistake. */
+const SHELL_UTILITY =
+  /^(echo|printf|cp|mv|rm|ln|ls|cat|tee|tar|zip|unzip|touch|mkdir|chmod|rsync|sleep|true|exit|date|du|pwd|aws|git|curl|wget|nvidia-smi|cd|set|unset|export|source|\.|trap|ulimit|umask|test|\[\[?|fi|done|\}|(\S*python\S* -m |uv )?pip3?|uv sync|\w+ activate)( |$)/;
 /** Matches a last line to which arguments cannot be appended: it has a pipe or a comment, or closes a block or heredoc. */
 const NON_APPENDABLE_LINE = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
 
@@ -70,30 +73,89 @@ export function restartCommandOf(file: CommandFields): readonly string[] | undef
  */
 export function withOverrides(file: TaskFile, words: readonly string[]): TaskFile {
   if (words.length === 0) return file;
+  return withWords(file, words, words.map(shellQuote), msg`${subject("sweep", "--sweep: ")}${words[0]}`);
+}
+
+/** What a sweep does with a task that also gets typed arguments. */
+export interface SweptNames {
+  /** The variables that an argument may refer to, as in `--lr $lr`. */
+  readonly variables?: readonly string[];
+  /** True if overrides will follow the arguments, and so still need `$SWEEP_ARGS`. */
+  readonly hasOverrides?: boolean;
+}
+
+/**
+ * Adds the arguments that follow a task file on the command line, as `withOverrides` does. It also throws `USAGE` if the
+ * command starts several programs and does not say which one is meant.
+ */
+export function withArguments(
+  file: TaskFile,
+  args: readonly string[],
+  { variables = [], hasOverrides = false }: SweptNames = {},
+): TaskFile {
+  const command = commandOf({ ...file, onRestart: undefined });
+  const isPlaced = hasSweepPlaceholder(file);
+  const [first, second] = command?.script ? programsIn(file.translated?.commandText ?? command.script) : [];
+  if (!isPlaced && second !== undefined)
+    throw misplacedError(
+      `The command runs \`${first}\` and then \`${second}\`, so ${args[0]} could be for either.`,
+    );
+  // The empty quotes hide an argument's own text from the search for placeholders.
+  const quoted = args.map((one) =>
+    quotedArgument(one, variables).replace(/\$(?=\{?(ON_RESTART|SWEEP_ARGS)\b)/g, "$$''"),
+  );
+  // Only a shell expands a variable, or removes those quotes.
+  const needsShell =
+    command?.script === undefined && quoted.some((one, at) => one !== shellQuote(args[at] ?? ""));
+  const script = command?.words.map((word) => quotedArgument(word, ["ON_RESTART", "SWEEP_ARGS"])).join(" ");
+  const rest = isPlaced && hasOverrides ? [SWEEP_VARIABLE] : [];
+  const task = needsShell ? { ...file, command: script } : file;
+  return withWords(task, [...args, ...rest], [...quoted, ...rest], shellQuote(args[0] ?? ""));
+}
+
+/** `quoted` has the words as shell text. `what` names them in an error. */
+function withWords(
+  file: TaskFile,
+  words: readonly string[],
+  quoted: readonly string[],
+  what: Message,
+): TaskFile {
   const { translated, command = templates[file.template ?? "container"].command ?? "" } = file;
-  const text = words.map(shellQuote).join(" ");
+  const text = quoted.join(" ");
   const { script, words: own } = toTaskCommand(command);
   const isPlaced = hasPlaceholder(command, SWEEP_PLACEHOLDER);
   if (!isPlaced && !takesArguments(script, own))
-    throw new DekuperError(
-      "USAGE",
-      msg`${subject("sweep", "--sweep: ")}${words[0]} would not reach the program at the end of the command.`,
-      {
-        hint: "Write $SWEEP_ARGS where it belongs, as in: python3 train.py $SWEEP_ARGS | tee log",
-      },
+    throw misplacedError(msg`${what} would not reach the program at the end of the command.`);
+  if (isPlaced && script !== undefined && !hasWorkingPlaceholder(script, text !== words.join(" ")))
+    throw misplacedError(
+      msg`${what} would not arrive as typed, because $SWEEP_ARGS is in a comment or a longer text.`,
     );
   const extended = (lines: string): string =>
     isPlaced ? lines.replace(SWEEP_PLACEHOLDER, () => text) : `${lines.trimEnd()} ${text}`;
-  const withWords = (): string | string[] => {
+  const extendedCommand = (): string | string[] => {
     if (typeof command === "string") return extended(command);
     if (isPlaced) return [...fillPlaceholder(command, words, text, SWEEP_PLACEHOLDER)];
     return script === undefined ? [...command, ...words] : command.with(-1, extended(command.at(-1) ?? ""));
   };
   return {
     ...file,
-    command: withWords(),
+    command: extendedCommand(),
     ...(translated && { translated: { ...translated, commandText: extended(translated.commandText) } }),
   };
+}
+
+const misplacedError = (message: Message): DekuperError =>
+  new DekuperError("USAGE", message, {
+    hint: "Write $SWEEP_ARGS where it belongs, as in: python3 train.py $SWEEP_ARGS | tee log",
+  });
+
+/** Inside quotes or a here-document, the quotes of an argument would be mere characters. */
+function hasWorkingPlaceholder(script: string, hasQuotes: boolean): boolean {
+  const count = (text: string): number => text.match(SWEEP_PLACEHOLDER)?.length ?? 0;
+  const inCode = count(script.replace(/(?<=^|\s)#[^\n'"]*$|^[ \t]*#.*/gm, ""));
+  const words = parseShell(script).commands.flatMap((command) => command.words);
+  const alone = words.filter(({ text }) => count(text) === 1 && text.replace(SWEEP_PLACEHOLDER, "") === "");
+  return inCode > 0 && (!hasQuotes || alone.length >= inCode);
 }
 
 /** Returns the task for one line of a list. The line takes the place of `$SWEEP_ARGS`, or else of the whole command. */
@@ -112,15 +174,36 @@ export function withCommandLine(file: TaskFile, line: string): TaskFile {
 export const hasSweepPlaceholder = ({ command = "" }: TaskFile): boolean =>
   hasPlaceholder(command, SWEEP_PLACEHOLDER);
 
+const topCommandsOf = (script: string): SimpleCommand[] =>
+  parseShell(script).commands.filter(({ isNested, words }) => !isNested && words[0]);
+
+const lineOf = (command: SimpleCommand): string =>
+  argumentsOf(command)
+    .map(({ text }) => text)
+    .join(" ");
+
+/** Returns the first two words of each command that may be the user's program. */
+const programsIn = (script: string): string[] =>
+  topCommandsOf(script)
+    .map(lineOf)
+    .filter((line) => line !== "" && !SHELL_UTILITY.test(line))
+    .map((line) => line.split(" ", 2).join(" "));
+
 /** Returns true if arguments appended to the command would reach the user's program. */
 function takesArguments(script: string | undefined, words: readonly string[]): boolean {
-  if (script !== undefined && !canAppendArguments(script)) return false;
-  const commands = parseShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
+  const isShellText = (line: string): boolean => /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(line);
+  if (script === undefined) return !isShellText(words.join(" "));
+  const probe = "\0";
+  const commands = topCommandsOf(`${script.trimEnd()} ${probe}`);
   const last = commands.at(-1);
-  const all = script === undefined ? words : last ? argumentsOf(last).map(({ text }) => text) : [];
-  const isShellText = /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(all.join(" "));
+  const line = last ? lineOf(last) : "";
   return (
-    all[0] !== undefined && !SHELL_UTILITIES.test(all[0]) && !isShellText && commands.at(-2)?.end !== "||"
+    canAppendArguments(script) &&
+    line.endsWith(` ${probe}`) &&
+    last?.words.at(-1)?.text === probe &&
+    !isShellText(line) &&
+    commands.at(-2)?.end !== "||" &&
+    (!SHELL_UTILITY.test(line) || programsIn(script).length === 0)
   );
 }
 

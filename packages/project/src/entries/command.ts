@@ -1,3 +1,4 @@
+export { quotedArgument, splitAtArguments } from "../command/command-text.ts";
 export {
   ACTIVATE,
   INSTALLER,
@@ -19,7 +20,8 @@ export {
   commandOf,
   hasSweepPlaceholder,
   restartCommandOf,
+  type SweptNames,
+  withArguments,
   withCommandLine,
   withOverrides,
 } from "../command/task-command.ts";
-export { quotedArgument, splitAtArguments } from "../inference/command-text.ts";

@@ -19,8 +19,7 @@ export function carriedWarningsOf(
     (kind === "path-outside" &&
       sharedFolderOf(resolveInPod(path), [...sharedFolders, ...mounts]) !== undefined);
   return [
-    ...(inferred?.warnings ?? []).filter((warning) => !isSettled(warning)),
-    ...flagWarnings,
+    ...[...(inferred?.warnings ?? []), ...flagWarnings].filter((warning) => !isSettled(warning)),
     ...(translated?.deviations ?? []).map((message) => ({ kind: "setting-ignored", message })),
     ...(translated?.notes ?? []).map((message) => ({ kind: "translated", message })),
   ];

@@ -23,6 +23,7 @@ import {
   relativePathFrom,
 } from "../base/paths.ts";
 import type { ProjectFiles } from "../base/project-files.ts";
+import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "../command/command-text.ts";
 import { interpreterPrefixFor } from "../command/interpreter.ts";
 import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
@@ -32,7 +33,6 @@ import {
   type ProjectSource,
   SCRIPT_EXTENSION,
 } from "../command/script-search.ts";
-import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
 import { planInstallation } from "./packages/installation.ts";
 import { isOutside, uploadedPathOf } from "./packages/local-paths.ts";
 import type { PackageRequests } from "./packages/requested-packages.ts";
