@@ -6,6 +6,7 @@ import { before, describe, it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
 import { withInstaller } from "../../packages/project/src/command/installer.ts";
+import type { PackageRequests } from "../../packages/project/src/inference/packages/requested-packages.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { sized } from "../kit/sizes.ts";
 import { runInImage, unpackImage } from "./packages/image-root.ts";
@@ -17,6 +18,7 @@ interface Case {
   /** What changes between the two setups. */
   readonly edit?: string;
   readonly command: string;
+  readonly requested?: PackageRequests;
   readonly log: readonly RegExp[];
 }
 
@@ -38,6 +40,20 @@ const OTHER_TORCH = `mkdir wheels && python3 -c 'import zipfile
 with zipfile.ZipFile("wheels/torch-99-py3-none-any.whl", "w") as wheel:
     for name, text in dict(METADATA="Metadata-Version: 2.1\\nName: torch\\nVersion: 99", WHEEL="Wheel-Version: 1.0\\nRoot-Is-Purelib: true", RECORD="").items():
         wheel.writestr("torch-99.dist-info/" + name, text)'`;
+/** Adds its companions, and a library that pins it. Like a real one, this torch needs an older sympy than the image's. */
+const TORCH_FAMILY = `mkdir wheels && python3 -c 'import zipfile
+needs = dict(torch=["nvidia-cudnn-cu12==99", "sympy==1.12"], torchvision=["torch==99"], nvidia_cudnn_cu12=[], pinner=["torch==99"])
+for name, lines in needs.items():
+    with zipfile.ZipFile(f"wheels/{name}-99-py3-none-any.whl", "w") as wheel:
+        metadata = f"Metadata-Version: 2.1\\nName: {name}\\nVersion: 99" + "".join(f"\\nRequires-Dist: {line}" for line in lines)
+        for file, text in dict(METADATA=metadata, WHEEL="Wheel-Version: 1.0\\nRoot-Is-Purelib: true", RECORD="").items():
+            wheel.writestr(f"{name}-99.dist-info/{file}", text)'`;
+const ON_IMAGE_TORCH = {
+  requested: { imageTorch: true },
+  command: "python train.py && ! pip show -q nvidia-cudnn-cu12",
+  log: [WITH_IMAGE, /^vision 0\.\d+.* sympy 1\.13/m],
+};
+const WITH_VISION = `${TRAIN}print("vision", version("torchvision"), "sympy", version("sympy"))\n`;
 const UV_LOCK = "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv lock";
 const ALONE = `${TRAIN}import importlib.util\nprint("vision", importlib.util.find_spec("torchvision"))\n`;
 
@@ -76,7 +92,63 @@ const CASES: Readonly<Record<string, Case>> = {
     files: { "train.py": ALONE, "requirements.txt": "-f wheels\ntorch==99\nwebcolors\n" },
     before: OTHER_TORCH,
     command: `python train.py && ${PIP_SEES}`,
-    log: [/environment with its own torch/, /^trained #008080 torch 99 /m, /^vision None$/m, SEEN],
+    log: [
+      /^torch==99 does not fit .* its own torch\. With --image-torch/m,
+      /^trained #008080 torch 99 /m,
+      /^vision None$/m,
+      SEEN,
+    ],
+  },
+  "--image-torch for a freeze of another torch": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "requirements.txt":
+        "-f wheels\n-c pins.txt\ntorch==2.4.0\ntorchvision==0.19.0\nnvidia-cudnn-cu12==99\nsympy==1.12\npinner==99\nwebcolors\n",
+      "pins.txt": "torch<2.5\n",
+    },
+    before: TORCH_FAMILY,
+  },
+  "--image-torch for pyproject.toml": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "pyproject.toml": project('dependencies = ["webcolors", "torch==2.4.0", "torchvision~=0.19.0"]'),
+    },
+  },
+  "--image-torch for uv.lock with its own Python": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "pyproject.toml": project(
+        'dependencies = ["webcolors", "torchvision==99", "pinner"]\n[tool.uv]\nfind-links = ["wheels"]',
+      ),
+    },
+    before: `${TORCH_FAMILY} && ${UV_LOCK} && echo 3.11 >.python-version`,
+  },
+  "--image-torch for poetry.lock": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "pyproject.toml": POETRY.replace("[build", 'torch = "2.4.0"\ntorchvision = "0.19.0"\n[build'),
+    },
+    before: "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv tool run poetry lock",
+  },
+  "--image-torch for environment.yml": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "environment.yml":
+        "channels: [conda-forge]\ndependencies: [python=3.10, pytorch=2.1, torchvision, pytorch-cuda=12.1, pip: [webcolors]]\n",
+    },
+  },
+  "bare names of --with, in place of the pins": {
+    ...ON_IMAGE_TORCH,
+    files: {
+      "train.py": WITH_VISION,
+      "requirements.txt": "torch==2.4.0\ntorchvision==0.19.0\nwebcolors==0\n",
+    },
+    requested: { with: ["torch", "webcolors"] },
   },
   "a torch that needs an executable stack": {
     files: { "requirements.txt": "-f wheels\ntorch==1.99\n" },
@@ -100,7 +172,7 @@ const CASES: Readonly<Record<string, Case>> = {
       "requirements.txt": "numpy==1.19.5\n",
     },
     command: "python train.py",
-    log: [/its own Python 3\.9/, /^1\.19\.5 3\.9\./m],
+    log: [/^numpy==1\.19\.5 does not fit .* its own Python 3\.9/m, /^1\.19\.5 3\.9\./m],
   },
   "a project that requires Python 3.15": {
     files: {
@@ -108,7 +180,7 @@ const CASES: Readonly<Record<string, Case>> = {
       "pyproject.toml": project('dependencies = ["webcolors"]').replace("3.10", "3.15"),
     },
     command: "python train.py",
-    log: [/its own Python 3\.15/, /^3\.15\./m],
+    log: [/^Python >=3\.15 does not fit .* its own Python 3\.15/m, /^3\.15\./m],
   },
   "a flat layout that setuptools refuses, with an extra, under uv run": {
     files: {
@@ -234,7 +306,7 @@ describe("a generated setup", { concurrency: 2 }, () => {
     image = await unpackImage();
   });
 
-  for (const [at, [name, { files, before: atHome, command, log, edit = "" }]] of Object.entries(
+  for (const [at, [name, { files, before: atHome, command, requested, log, edit = "" }]] of Object.entries(
     CASES,
   ).entries())
     for (const id of sized([at % 2 === 0 ? 1000 : 0], [0, 1000]))
@@ -242,7 +314,7 @@ describe("a generated setup", { concurrency: 2 }, () => {
         const folder = scratchFolder(files);
         if (atHome !== undefined) await runInImage(image, folder, id, `${atHome} && rm -rf src/*.egg-info`);
         const sent = filesIn(folder);
-        const { file } = await inferTask({ files: projectFiles(folder), command: [command] });
+        const { file } = await inferTask({ files: projectFiles(folder), command: [command], requested });
         // The command runs in the environment that the second setup has taken from the cache.
         const script = `(\n${file.setup})\n${edit}\nrm "$installer/env/installed.json"\n${file.setup}${file.command}`;
         const said = await runInImage(image, folder, id, withInstaller(script, "torch"));

@@ -1,4 +1,4 @@
-/** The flags that add to a task's setup: `--with`, `--extra`, `--apt` and `--setup`. */
+/** The flags that add to a task's setup: `--with`, `--extra`, `--image-torch`, `--apt` and `--setup`. */
 
 import { spawnSync } from "node:child_process";
 import { dirname, resolve } from "node:path";
@@ -9,12 +9,18 @@ import { containsPath, relativePosixPath } from "./edited-task.ts";
 
 const PACKAGE_FLAGS = ["with", "extra", "apt", "setup"] as const;
 
-export const packageFlagsToArgs = (flags: SetupAdditions): string[] =>
-  PACKAGE_FLAGS.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]));
+export const packageFlagsToArgs = (flags: SetupAdditions): string[] => [
+  ...PACKAGE_FLAGS.flatMap((name) =>
+    (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]),
+  ),
+  ...(flags.imageTorch ? ["--image-torch"] : []),
+];
 
 /** Returns the flags that affect how a task is inferred, if any is set. */
 export const requestedPackagesOf = (flags: SetupAdditions): SetupAdditions | undefined =>
-  flags.with?.length || flags.extra?.length ? { with: flags.with, extra: flags.extra } : undefined;
+  flags.with?.length || flags.extra?.length || flags.imageTorch
+    ? { with: flags.with, extra: flags.extra, imageTorch: flags.imageTorch }
+    : undefined;
 
 /** Lets bash parse a line without running it. On a machine without bash, the pod reports the mistake. */
 function requireShellSyntax(line: string): void {

@@ -48,6 +48,7 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
       REPEATABLE_OPTION,
     ],
     ["--extra <name>", "also install an extra of the project; can be repeated", REPEATABLE_OPTION],
+    ["--image-torch", "use the image's torch and Python instead of those that the project pins"],
     [
       "--apt <package>",
       "install a system package, such as ffmpeg or g++; can be repeated",

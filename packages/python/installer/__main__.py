@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
+import signal
 import sys
 import time
 
@@ -12,6 +13,7 @@ from environment import DOWNLOADS_DIR, remove_user_site_hook
 from installation import Installation
 from local_paths import moved_paths
 from process import CommandError, log_line
+from requirements import normalize_name
 from task import INSTALLER_DIR, ROOT
 
 
@@ -33,11 +35,18 @@ def parse_arguments() -> argparse.Namespace:
     for name in ["extra", "group", "skip", "local", "imports", "package", "tool", "https", "source", "moved"]:
         parser.add_argument(f"--{name}", action="append", default=[])
     parser.add_argument("--with", dest="additions", action="append", default=[])
+    parser.add_argument("--image-torch", action="store_true")
     for name in ["poetry", "own-torch", "no-dev", "no-index", "for-run", "no-project-install", "frozen", "on-top"]:
         parser.add_argument(f"--{name}", action="store_true")
     options = parser.parse_args()
     if (options.uv_sync or options.poetry) and not options.project:
         parser.error("--uv-sync and --poetry need --project")
+    # Both lift the project's pins on torch. Only `--image-torch` rules out another Python and torch.
+    options.frees_torch = options.image_torch or "torch" in map(normalize_name, options.additions)
+    if options.frees_torch:
+        options.own_torch = False
+    if options.image_torch:
+        options.python = None
     return options
 
 
@@ -65,5 +74,10 @@ try:
     main()
 except CommandError as failure:
     sys.exit(failure.output_tail())
+except KeyboardInterrupt:
+    log_line("The installation was interrupted.")
+    # Dying of the signal ends the calling shell too.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    signal.raise_signal(signal.SIGINT)
 except OSError as error:
     sys.exit(f"dekuper-install: {error}")

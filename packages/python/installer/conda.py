@@ -6,16 +6,19 @@ import json
 import re
 import sys
 import tempfile
+from argparse import Namespace
 from pathlib import Path
 
 import diagnosis
 from environment import ENVIRONMENT_DIR, Environment
+from image_torch import CONDA_TORCH, TORCH_PACKAGE
 from process import CommandError, read_text, run
 from requirements import MIN_LINES_OF_EXPORT, Requirements
 from tools import ensure_program, import_or_install
 
 # The output of `conda list --export` names no channels, so its packages are looked up in these.
 DEFAULT_EXPORT_CHANNELS = ["pytorch", "nvidia", "defaults", "conda-forge"]
+PYTHON_PACKAGES = ("python", "python_abi")
 SPEC_WITH_BUILD_STRING = re.compile(r"^([^=\s]+==?[^=\s,<>]+)=\S+$")
 
 
@@ -23,8 +26,9 @@ def package_name(spec: str) -> str:
     return re.split(r"[^\w.-]", spec.rpartition("::")[2])[0]
 
 
-def read_file(file: str) -> tuple[dict, list[str], Requirements]:
+def read_file(options: Namespace) -> tuple[dict, list[str], Requirements]:
     """Returns the settings in an environment file, its conda packages, and the requirements left for pip."""
+    file = options.conda
     text = read_text(file)
     pip_requirements = Requirements(folder=Path(file).parent)
     if file.endswith(".txt"):
@@ -41,14 +45,27 @@ def read_file(file: str) -> tuple[dict, list[str], Requirements]:
         specs = [entry for entry in entries if entry and isinstance(entry, str)]
     is_pinned = len(specs) >= MIN_LINES_OF_EXPORT and all("=" in spec for spec in specs)
     pip_requirements.is_export = is_pinned or "prefix" in config or any(map(SPEC_WITH_BUILD_STRING.match, specs))
+    if options.frees_torch:
+        names = list(map(package_name, specs))
+        lines += filter(TORCH_PACKAGE.fullmatch, (re.sub("^pytorch$", "torch", name) for name in names))
+        specs = [
+            spec
+            for spec, name in zip(specs, names)
+            if not (CONDA_TORCH.fullmatch(name) or TORCH_PACKAGE.fullmatch(name))
+        ]
+    if options.image_torch:
+        # A build string ties a package to the file's own Python.
+        specs = [SPEC_WITH_BUILD_STRING.sub(r"\1", spec) for spec in specs if package_name(spec) not in PYTHON_PACKAGES]
+        specs.append(f"python=3.{sys.version_info[1]}")
     for line in lines:
         pip_requirements.add_line(line, pip_requirements.folder)
     return config, specs, pip_requirements
 
 
-def create(environment: Environment, file: str, name: str) -> Requirements:
-    """Creates the conda environment described by `file`, and returns the requirements left for pip."""
-    config, specs, pip_requirements = read_file(file)
+def create(environment: Environment, options: Namespace) -> Requirements:
+    """Creates the conda environment described by the file of `--conda`, and returns the requirements left for pip."""
+    file, name = options.conda, options.name or "project"
+    config, specs, pip_requirements = read_file(options)
     ensure_program("micromamba")
     root = ENVIRONMENT_DIR / "conda"
     environment.prefix = str(root / "envs" / name)

@@ -57,6 +57,14 @@ def conflicts_with(failure: CommandError, constraint: str) -> bool:
     return is_uv_conflict or "(constraint) torch" in failure.unwrapped_output
 
 
+def blamed_requirement(failure: CommandError, constraint: str) -> str:
+    """Returns the first pin that a failure's explanation names, apart from our `constraint` on torch."""
+    start = r"Because|Cannot install|user requested|the requirement|Failed to (?:download and )?build"
+    explanation = "".join(re.split(f"({start})", failure.unwrapped_output, maxsplit=1)[1:])
+    pins = re.findall(r"\b[A-Za-z][\w.-]*(?:,? ?[<>=!~]=?\d[\w.*+]*(?<!\.))+", explanation)
+    return next((pin for pin in pins if pin != constraint and not pin.startswith("Python")), "A requirement")
+
+
 def package_for_other_platform(failure: CommandError) -> str | None:
     """Returns the name of a package that failed because it supports only macOS or Windows.
 

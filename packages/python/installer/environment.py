@@ -170,17 +170,26 @@ class Environment:
         stub consists of a package's metadata without its files.
         """
         installed = self.installed_packages()
-        stubs = []
         inherited = image_packages() if self.shares_image else {}
+        stubs = {}
         for name, package in inherited.items():
             if name in installed or name not in names:
                 continue
-            stub = self.site_packages / f"{name.replace('-', '_')}-{package.version}.dist-info"
-            lines = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {package.version}"]
-            lines += [f"Provides-Extra: {extra}" for extra in package.metadata.get_all("Provides-Extra") or []]
+            lines = [f"Provides-Extra: {extra}" for extra in package.metadata.get_all("Provides-Extra") or []]
             lines += [f"Requires-Dist: {line}" for line in package.requires or []]
-            files = {"METADATA": "\n".join(lines) + "\n", "STUB": ""}
-            files["entry_points.txt"] = package.read_text("entry_points.txt") or ""
+            entry_points = package.read_text("entry_points.txt") or ""
+            stubs[name, package.version] = {"METADATA": "\n".join(lines), "entry_points.txt": entry_points}
+        with self.stub_packages(stubs):
+            yield
+
+    @contextmanager
+    def stub_packages(self, packages: dict[tuple[str, str], dict[str, str]]) -> Iterator[None]:
+        """Temporarily makes packages appear to be installed. Each name and version has further metadata files."""
+        stubs = []
+        for (name, version), given in packages.items():
+            stub = self.site_packages / f"{name.replace('-', '_')}-{version}.dist-info"
+            metadata = f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n{given.get('METADATA', '')}\n"
+            files = {**given, "METADATA": metadata, "STUB": ""}
             files["RECORD"] = "".join(f"{stub.name}/{file},,\n" for file in [*files, "RECORD"])
             stub.mkdir()
             stubs.append(stub)

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import diagnosis
+import image_torch
 from environment import Environment, image_packages, irreplaceable_image_packages
 from process import CommandError, command_succeeds, run
 from requirements import Requirements, normalize_name, requirement_name, requirement_path
@@ -55,6 +56,9 @@ class Installer:
     # The image's packages that count as installed. All others are resolved afresh if something requires them.
     retained: set[str] = field(default_factory=lambda: set(irreplaceable_image_packages()))
     constraints: list[str] = field(default_factory=list)
+    # Whether the user has chosen the image's torch over the project's pins, and also over those of its dependencies.
+    frees_torch: bool = False
+    forces_torch: bool = False
 
     def install_packages(self, *lines: str) -> None:
         self.install(Requirements(list(lines)))
@@ -74,7 +78,11 @@ class Installer:
                 return self.run_install_command(uv, requirements, flags)
             except CommandError as failure:
                 if self.torch_constraint and diagnosis.conflicts_with(failure, self.torch_constraint):
-                    raise TorchConflict(failure.output) from None
+                    fitted = self.fit_to_image_torch(failure, requirements)
+                    if fitted == requirements:
+                        raise TorchConflict(failure.output) from None
+                    requirements = fitted
+                    continue
                 module = diagnosis.module_missing_in_build(failure)
                 replaceable = image_packages().keys() - self.retained if self.environment.shares_image else set()
                 unavailable = diagnosis.package_missing_from_index(failure) or requirement_name(
@@ -103,6 +111,29 @@ class Installer:
                     return self.install_with_image_versions(requirements, flags)
                 else:
                     raise
+
+    def fit_to_image_torch(self, failure: CommandError, requirements: Requirements) -> Requirements:
+        """Gives up the next pins that conflict with the image's torch, if the user has chosen that one.
+
+        A frozen list also pins what its own torch needed, such as sympy, so those go first. Overriding the pins of
+        other packages comes last, because the resolver then no longer seeks releases that match the image's torch.
+        """
+        if not self.frees_torch:
+            return requirements
+        named = set(map(normalize_name, re.findall(r"[\w.-]+(?=[<>=!~])", failure.unwrapped_output)))
+        blamed = named & image_torch.torch_dependencies()
+
+        def freed(lines: list[str]) -> list[str]:
+            return [image_torch.without_version(line) if requirement_name(line) in blamed else line for line in lines]
+
+        fitted = replace(requirements, lines=freed(requirements.lines), constraints=freed(requirements.constraints))
+        if fitted != requirements:
+            self.environment.add_note(f"The image's torch needs another version of {', '.join(sorted(blamed))}.")
+        elif self.forces_torch and not requirements.overrides and find_uv(self.is_offline):
+            pin = diagnosis.blamed_requirement(failure, self.torch_constraint)
+            self.environment.add_note(f"{pin} conflicts with the image's torch, which stays all the same.")
+            fitted.overrides = image_torch.image_pins()
+        return fitted
 
     def install_with_image_versions(self, requirements: Requirements, flags: tuple[str, ...]) -> None:
         """The last resort, as when the index is unreachable and the image has all that is required."""
@@ -207,6 +238,7 @@ class Installer:
             files = {
                 "-r": [*requirements.options, *requirements.lines],
                 "-c": [*requirements.constraints, *self.constraints, self.torch_constraint],
+                "--override": requirements.overrides if uv else [],
             }
             offline_flags = ["--no-index", NO_BUILD_ISOLATION] if self.is_offline else []
             arguments = [*self.flags, *sorted({*flags, *offline_flags})]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import tempfile
@@ -10,6 +11,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 import diagnosis
+from image_torch import TORCH_LIBRARY, is_companion, package_of, without_torch_pins
 from installs import Installer
 from process import CommandError, read_text, run
 from project import Project, parse_toml
@@ -35,15 +37,36 @@ def install_from_lockfile(options: Namespace, installer: Installer, project: Pro
     elif is_locked:
         environment.add_note("uv.lock may be behind pyproject.toml, so uv updates it for this run.")
     skipped = [*options.skip, *filter(None, (requirement_name(pair) for pair in options.source))]
+    selection = [*(f"--extra={name}" for name in options.extra), *(f"--group={name}" for name in options.group)]
     if options.no_dev:
-        command.append("--no-dev")
-    for flag, values in (("extra", options.extra), ("group", options.group), ("no-install-package", skipped)):
-        command += [f"--{flag}={value}" for value in values]
+        selection.append("--no-dev")
     try:
+        replaced = []
+        if options.frees_torch:
+            # Unless it is frozen, this first updates the lock file.
+            export = ["uv", "export", "--no-hashes", *selection, *({"--frozen"} & set(command))]
+            lines = run(*export, f"--python={environment.python}", cwd=project.folder, env=env).splitlines()
+            replaced = [line for line in lines if is_companion(package_of(line))]
+            packages = parse_toml(read_text(lock)).get("package", [])
+        skipped += map(package_of, replaced)
+        command += [*selection, *(f"--no-install-package={name}" for name in skipped)]
         run_uv_sync(command, installer, project, env)
+        install_unlocked_torch(installer, replaced, packages)
     finally:
         if not is_locked and lock.exists():
             os.remove(lock)
+
+
+def install_unlocked_torch(installer: Installer, replaced: list[str], packages: list[dict]) -> None:
+    """Installs any version of torch's packages that were left out of the lock file, which keeps the image's.
+
+    Of its libraries, it adds only those that another package needs too, as JAX does.
+    """
+    installed = installer.environment.installed_packages()
+    others = [one for one in packages if normalize_name(one["name"]) in installed and not is_companion(one["name"])]
+    needs = repr([(one.get("dependencies"), one.get("optional-dependencies")) for one in others])
+    libraries = [name for name in map(package_of, replaced) if TORCH_LIBRARY.fullmatch(name) and f"'{name}'" in needs]
+    installer.install_packages(*without_torch_pins(replaced), *libraries)
 
 
 def install_with_poetry(options: Namespace, installer: Installer, project: Project, env: dict[str, str]) -> None:
@@ -54,20 +77,39 @@ def install_with_poetry(options: Namespace, installer: Installer, project: Proje
     # Poetry would reuse a wheel that it has built under other conditions.
     with tempfile.TemporaryDirectory() as cache:
         env = {**env, "POETRY_CACHE_DIR": cache}
+
+        def install() -> None:
+            planned = run(*command, "--dry-run", cwd=project.folder, env=env) if options.frees_torch else ""
+            stubs = stubs_for_torch(planned)
+            with installer.environment.stub_packages(stubs):
+                run(*command, cwd=project.folder, env=env)
+            install_unlocked_torch(installer, [name for name, _ in stubs], packages)
+
         try:
-            run(*command, cwd=project.folder, env=env)
+            install()
         except CommandError as failure:
             if "changed significantly" not in failure.unwrapped_output:
                 raise
             # This keeps the locked versions wherever they still fit.
             run("poetry", "lock", "--no-interaction", cwd=project.folder, env=env)
-            run(*command, cwd=project.folder, env=env)
+            install()
         # The cache was empty, so it holds exactly the archives that Poetry has chosen.
         sdists = [normalize_name(file.name) for file in Path(cache).glob("artifacts/**/*.*") if file.suffix != ".whl"]
     environment = installer.environment
     for name in sorted(environment.installed_packages().keys() - set(environment.built)):
         if any(re.match(rf"{name}-v?\d", sdist) for sdist in sdists):
             environment.built.append(name)
+
+
+def stubs_for_torch(dry_run: str) -> dict[tuple[str, str], dict[str, str]]:
+    """Poetry cannot leave a package out, so this describes those of torch that it plans as if they were installed."""
+    steps = re.findall(r"(?m)^ *- (?:Install|Updat|Downgrad)ing (\S+) \((?:.* -> )?(\S+)(?: (\S+))?\)$", dry_run)
+    return {
+        (name, version): {"direct_url.json": json.dumps({"url": url, "archive_info": {}})} if url else {}
+        for name, version, path in steps
+        if is_companion(name)
+        for url in [Path(path).as_uri() if path.startswith("/") else path]
+    }
 
 
 def is_locked_as_declared(lock: Path, package: dict) -> bool:

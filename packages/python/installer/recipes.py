@@ -10,18 +10,20 @@ import os
 import re
 import sys
 from argparse import Namespace
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 import conda
 import diagnosis
+import image_torch
 import locks
 from environment import ENVIRONMENT_DIR, IMAGE_PYTHON, Environment, image_packages
 from installs import Installer, TorchConflict, image_torch_constraint
 from overrides import Overrides
 from process import CommandError, command_succeeds, run
 from project import Project, inline_dependencies
-from requirements import Requirements, read_groups
+from requirements import Requirements, read_groups, requirement_name
 from tools import conda_install, ensure_program, pip_environment_overrides
 
 VERSION_COMPARISONS = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": operator.lt, "==": operator.eq}
@@ -42,6 +44,9 @@ def build(options: Namespace, environment: Environment, is_update: bool) -> None
     environment.variables.update(pip_environment_overrides())
     prepare_tools(options)
     installer = Installer(environment, image_torch_constraint("=="), options.no_index)
+    installer.frees_torch, installer.forces_torch = options.frees_torch, options.image_torch
+    if options.image_torch and not installer.torch_constraint:
+        sys.exit("--image-torch: the image has no torch. Name another image, or leave out --image-torch.")
     # No release meets this constraint, so a local package that is missing cannot come from an index.
     installer.constraints = [f"{name}<0" for name in options.skip]
     if options.no_index or options.on_top:
@@ -52,20 +57,35 @@ def build(options: Namespace, environment: Environment, is_update: bool) -> None
     if options.own_torch:
         environment.add_note("The project has its own torch, so the image's packages are not used.")
         installer.torch_constraint = ""
-    if is_update:
-        update(options, installer)
-    elif options.conda:
-        build_with_conda(options, installer)
-    elif options.uv_sync or options.poetry:
-        build_from_lockfile(options, installer)
+    if options.image_torch:
+        build_on_image_torch(options, installer, is_update)
     else:
-        build_with_pip(options, installer)
+        recipe_for(options, is_update)(options, installer)
     # Make `uv run` and `poetry run` use this environment instead of creating their own.
     if environment.alias or options.for_run:
         environment.variables.update(VIRTUAL_ENV=environment.prefix, UV_PROJECT_ENVIRONMENT=environment.prefix)
         environment.variables.update(UV_PYTHON=str(environment.python), UV_NO_SYNC="1")
     apply_pod_workarounds(installer)
     environment.wrap_image_programs()
+
+
+def recipe_for(options: Namespace, is_update: bool) -> Callable[[Namespace, Installer], None]:
+    if is_update:
+        return update
+    if options.conda:
+        return build_with_conda
+    return build_from_lockfile if options.uv_sync or options.poetry else build_with_pip
+
+
+def build_on_image_torch(options: Namespace, installer: Installer, is_update: bool) -> None:
+    kept = f"the image's torch {image_packages()['torch'].version} and Python 3.{sys.version_info[1]}"
+    installer.environment.add_note(f"Using {kept}, whatever the project pins.")
+    try:
+        recipe_for(options, is_update)(options, installer)
+    except CommandError as failure:
+        advice = f"--image-torch keeps {kept}. If a pin does not fit them, override it with --with."
+        raise CommandError(f"{failure.output.rstrip()}\n{advice}") from None
+    image_torch.require_image_torch(installer.environment)
 
 
 def update(options: Namespace, installer: Installer) -> None:
@@ -79,7 +99,7 @@ def update(options: Namespace, installer: Installer) -> None:
         locks.install_from_lockfile(options, installer, project)
         install_all(options, installer, project, [], are_dependencies_installed=True)
     else:
-        groups = [conda.read_file(options.conda)[2]] if options.conda else read_groups(options.requirement)
+        groups = [conda.read_file(options)[2]] if options.conda else read_groups(options.requirement)
         install_all(options, installer, project, groups)
 
 
@@ -117,35 +137,42 @@ def build_with_pip(options: Namespace, installer: Installer) -> None:
     if image_python_satisfies(options.python, ">=?"):
         environment.create(shares_image=not options.own_torch)
     else:
-        python = switch_to_isolated_environment(installer, options.fallback_python)
+        cause = f"Python {re.findall(r'>[^,]*', options.python)[0]}"
+        python = switch_to_isolated_environment(installer, options.fallback_python, cause)
     while True:
         try:
             return install_all(options, installer, load_project(options), read_groups(options.requirement))
         except CommandError as failure:
+            if options.image_torch:
+                raise
+            cause = diagnosis.blamed_requirement(failure, installer.torch_constraint)
             declared_python = None if image_python_satisfies(options.python) else options.fallback_python
             can_switch_python = not python and not options.no_index
             next_python = declared_python or diagnosis.required_python_version(failure)
             if can_switch_python and next_python:
                 try:
-                    python = switch_to_isolated_environment(installer, next_python)
+                    python = switch_to_isolated_environment(installer, next_python, cause)
                 except CommandError as other:
                     raise CommandError(f"{other.output}\n{failure.output}") from None
             elif isinstance(failure, TorchConflict) and environment.torch_constraint:
                 if environment.shares_image and not options.no_index:
-                    switch_to_isolated_environment(installer, None)
+                    switch_to_isolated_environment(installer, None, cause)
                 installer.torch_constraint = ""
             else:
                 raise
 
 
-def switch_to_isolated_environment(installer: Installer, python: str | None) -> str | None:
-    """Starts over in an environment without the image's packages, and tells the user.
+def switch_to_isolated_environment(installer: Installer, python: str | None, cause: str) -> str | None:
+    """Starts over in an environment without the image's packages, and tells the user which requirement is the `cause`.
 
     Returns `python`. Replacing torch alone would not work, because the image's torchvision and CUDA libraries
     match only its own.
     """
     own = f"Python {python} and torch" if python else "torch"
-    installer.environment.add_note(f"The packages do not fit the image's. They get an environment with its own {own}.")
+    note = f"{cause} does not fit the image, so the packages get an environment with its own {own}."
+    if image_torch.is_companion(requirement_name(cause)):
+        note += " With --image-torch, they use the image's."
+    installer.environment.add_note(note)
     create_isolated_environment(installer, python)
     return python
 
@@ -185,7 +212,7 @@ def build_with_conda(options: Namespace, installer: Installer) -> None:
     requirements then conflict with the image's torch, it retries without those packages.
     """
     environment = installer.environment
-    pip_requirements = conda.create(environment, options.conda, options.name or "project")
+    pip_requirements = conda.create(environment, options)
     os.environ.update(environment.variables)
     if environment.site_packages.parent.name == IMAGE_PYTHON and not (
         options.own_torch or environment.has_package("torch")
@@ -196,6 +223,8 @@ def build_with_conda(options: Namespace, installer: Installer) -> None:
     try:
         install_all(options, installer, load_project(options), [pip_requirements])
     except TorchConflict:
+        if options.image_torch:
+            raise
         (environment.site_packages / "~image.pth").unlink(missing_ok=True)
         installer.torch_constraint = ""
         environment.shares_image = False

@@ -48,6 +48,8 @@ class Requirements:
     folder: Path = Path()
     options: list[str] = field(default_factory=list)
     constraints: list[str] = field(default_factory=list)
+    # Versions that uv uses whatever any package asks for. pip has no such option.
+    overrides: list[str] = field(default_factory=list)
     # The entries that cannot be installed in a pod, which are reported to the user.
     skipped: list[str] = field(default_factory=list)
     # The requirements files that were read and the local wheels that they refer to, for use in the cache key.

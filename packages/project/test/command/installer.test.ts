@@ -79,6 +79,34 @@ describe("the installer", { skip: unless("pip") }, () => {
     assert.equal(run("ls dekuper/cache/environment"), "");
   });
 
+  it("sets the pins on torch and its companions aside for --image-torch, or for --with torch", () => {
+    const run = aProject({
+      "requirements.txt":
+        "-c pins.txt\ntorch==2.4.0 --hash=sha256:00\nnvidia-cudnn-cu12==9.1\nhttps://a.invalid/triton-3.0-py3-none-any.whl\n",
+      "pins.txt": "torch<2.5",
+    });
+    assert.doesNotMatch(run(SETUP), /^Installed/m);
+    const offline = { env: { PIP_NO_INDEX: "1" } };
+    for (const option of ["--image-torch", "--with torch"])
+      assert.match(run(SETUP.replace("\n", ` ${option}\n`), offline), /^Installed 0 packages/m, option);
+    assert.match(
+      run("echo missing==1 >>requirements.txt\ndekuper-install -r requirements.txt --no-index --image-torch"),
+      /missing==1\n--image-torch keeps the image's torch 2\.14/,
+    );
+  });
+
+  it("ends with one line if it is interrupted", () => {
+    const run = aProject({
+      "requirements.txt": "./slow",
+      "slow/pyproject.toml": '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]',
+      "slow/backend.py": "import os, signal\nos.kill(int(os.environ['INSTALLER_PID']), signal.SIGINT)",
+    });
+    const log = run(
+      "sh -c 'INSTALLER_PID=$$ exec dekuper-install -r requirements.txt --no-index'\necho started",
+    );
+    assert.equal(log, "Installing packages...\nThe installation was interrupted.\n");
+  });
+
   it("works beside a setup that leaves no room for all of it", () => {
     const setup = `dekuper-install --no-index\n${"#".repeat(38_000)}`;
     assert.match(aProject({})(setup, { env: installerVariablesFor(setup) }), /^Installed 0 packages/m);

@@ -1,4 +1,4 @@
-/** Adds to a task's setup what the user asks for with `--with`, `--extra`, `--apt` and `--setup`. */
+/** Adds to a task's setup what the user asks for with `--with`, `--extra`, `--image-torch`, `--apt` and `--setup`. */
 
 import {
   DekuperError,
@@ -21,7 +21,7 @@ import { shebangOf } from "../../command/interpreter.ts";
 import { possibleNetworkIn } from "../../command/possible-network.ts";
 import { findReachableSources } from "../../command/script-search.ts";
 import { readPythonProject } from "./declaration.ts";
-import { planInstallation } from "./installation.ts";
+import { ON_IMAGE_TORCH, planInstallation } from "./installation.ts";
 import { isOutside, uploadedPathOf } from "./local-paths.ts";
 import { pipRecipe } from "./pip-recipe.ts";
 import { optionFor } from "./recipe.ts";
@@ -57,6 +57,8 @@ export async function withSetupAdditions(
   project: TaskProject,
 ): Promise<TaskFile> {
   const given = (["with", "extra", "apt", "setup"] as const).filter((name) => additions[name]?.length);
+  if (additions.imageTorch && !file.inferred?.hasRequestedPackages)
+    return withSetupAdditions(withImageTorch(file), { ...additions, imageTorch: false }, project);
   if (given.length === 0) return file;
   if (shebangOf(setupOf(file))?.isShell === false || /(^|\n)(exec [^\d<>]|exit\b).*$/.test(setupOf(file)))
     throw new DekuperError(
@@ -84,6 +86,20 @@ export async function withSetupAdditions(
       apt.flatMap((names) => names.trim().split(/[\s,]+/)),
     );
   return setup.length > 0 ? withLines(task, setup, project) : task;
+}
+
+/** Only the installer can set a pin aside, so this refuses a task that installs its packages in another way. */
+function withImageTorch(file: TaskFile): TaskFile {
+  const setup = setupOf(file);
+  if (installerArgumentsIn(setup) !== undefined)
+    return {
+      ...file,
+      setup: withSummary(joinLines(withInstallerOptions(setup, ["--image-torch"])), ON_IMAGE_TORCH),
+    };
+  if (!/\b(pip3?|uv|poetry|conda|mamba)\b/.test([setup, file.command ?? []].flat().join("\n"))) return file;
+  throw new DekuperError("USAGE", `--image-torch: the task installs its packages without ${INSTALLER}.`, {
+    hint: `Let its setup run \`${INSTALLER} -r requirements.txt\`, and then \`${ACTIVATE}\`.`,
+  });
 }
 
 /** Extends the installer's call in a setup that the user wrote, or adds one that builds on whatever the setup has installed. */

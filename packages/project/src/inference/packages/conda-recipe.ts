@@ -7,7 +7,7 @@ import { type InstallRecipe, optionFor, projectOptions, unlistedTorchOptions } f
 import { optionValuesIn, type PackageUsage } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import { readText, stringsOf, type Table, tableOf, tablesOf } from "./text.ts";
-import { isTorch, requiredCudaVersion, torchPinOf } from "./torch.ts";
+import { isTorch, requiredCudaVersion, torchPinOf, withoutLiftedTorch } from "./torch.ts";
 import { normalizePackageName, type Requirement } from "./versions.ts";
 
 /** A parsed conda environment file. */
@@ -78,14 +78,15 @@ export function condaRecipe(
   conda: CondaFile,
   project: PythonProject | undefined,
 ): InstallRecipe {
-  const { callsOf, imports } = wishes;
+  const { callsOf, imports, unpinned } = wishes;
   const { file, pip } = conda;
   const packages = conda.specs.map((spec): Requirement => {
     const [, name = "", versions = ""] = /^(?:.*::)?([\w.-]*)\s*([<>=!~]*[^=\s]*)/.exec(spec) ?? [];
     return { name: normalizePackageName(name), versions: versions.replace(/^(?=\d)/, "="), file };
   });
   const all = [...packages, ...pip.requirements];
-  const pin = all.find(isTorch) ?? torchPinOf(all);
+  const pinned = withoutLiftedTorch(all, unpinned);
+  const pin = pinned.find(isTorch) ?? torchPinOf(pinned);
   const runners = ["conda", "mamba"].filter((program) => callsOf(program).length > 0);
   const typed = optionValuesIn([...runners, "micromamba"].flatMap(callsOf), "-n", "--name");
   const name =
@@ -98,8 +99,8 @@ export function condaRecipe(
     ...(pin ? ["--own-torch"] : unlistedTorchOptions(imports, all)),
   ];
   const versionOf = (names: RegExp) =>
-    /\d+\.\d+/.exec(packages.find((one) => names.test(one.name))?.versions ?? "")?.[0];
-  const isForCpu = packages.some((one) => /^(cpuonly|pytorch-cpu)$/.test(one.name));
+    /\d+\.\d+/.exec(pinned.find((one) => names.test(one.name))?.versions ?? "")?.[0];
+  const isForCpu = pinned.some((one) => /^(cpuonly|pytorch-cpu)$/.test(one.name));
   return {
     names: [`${file} with micromamba`, ...(project?.isPackage ? ["the project"] : [])],
     options,
@@ -118,7 +119,7 @@ export function condaRecipe(
       ? "cpu"
       : (versionOf(/^(pytorch-cuda|cudatoolkit|cuda-version)$/) ??
         requiredCudaVersion(
-          pip.requirements,
+          withoutLiftedTorch(pip.requirements, unpinned),
           pip.addresses.map(({ url }) => url),
         )),
     warnings: pip.warnings,

@@ -22,6 +22,9 @@ import { requiredCudaVersion, torchPinOf, torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
 import { requirementsIn } from "./versions.ts";
 
+/** Ends the summary of a setup with `--image-torch`. */
+export const ON_IMAGE_TORCH = ", on the image's torch";
+
 /** The information used to decide which packages a task installs. */
 export interface InstallationOptions {
   readonly files: ProjectFiles;
@@ -71,8 +74,13 @@ export async function planInstallation(
   // `--with '.[a]'` is how pip names an extra of the project.
   const ownExtras = added.flatMap((line) => /^\.\/\[(.*)\]$/.exec(line)?.[1] ?? []);
   const extras = [...(search.requested?.extra ?? []), ...ownExtras].flatMap((names) => names.split(/, */));
+  const keepsImageTorch = search.requested?.imageTorch === true;
+  const bare = added
+    .filter((line) => /^\w[\w.-]*(\[.*\])?$/.test(line))
+    .flatMap((line) => requirementsIn(line, ""));
+  const unpinned = [...bare.map(({ name }) => name), ...(keepsImageTorch ? ["torch"] : [])];
   const wishes = detectPackageUsage(
-    { ...search, extras },
+    { ...search, extras, unpinned, keepsImageTorch },
     search.sources ?? (own ? [{ path: script ?? "", text: own }] : []),
   );
   const warnings: TaskWarning[] = [];
@@ -82,6 +90,7 @@ export async function planInstallation(
     throw new DekuperError("USAGE", `--with: uv gives ${script} an environment of its own.`, {
       hint: "Pass it to uv instead, as in: uv run --with PACKAGE",
     });
+  if (keepsImageTorch) requireLiftableTorch(chosen, wishes, added);
   const modules = new Set(search.sources?.flatMap(({ path }) => path.replace(/\.py$/, "").split("/")));
   const local = await planLocalPackages(wishes, chosen, added, modules);
   const recipe = withPublishedPackages(
@@ -104,6 +113,7 @@ export async function planInstallation(
     ...optionFor("--https", sshHostsOf(addresses)),
   ];
   if (options.length === 0) return { network: [], warnings };
+  options.push(...flagIf("--image-torch", keepsImageTorch));
   const names = [
     ...new Set([
       ...recipe.names,
@@ -120,7 +130,12 @@ export async function planInstallation(
     recipe.isOffline && extra.length + tools.length + added.length === 0 ? [] : await search.indexHosts?.();
   const sets = [...(recipe.sets ?? []), ...(needsGit ? ["conda"] : [])];
   return {
-    setup: [`# Installs ${title}`, [INSTALLER, ...new Set(options)].join(" "), ACTIVATE, ""].join("\n"),
+    setup: [
+      `# Installs ${title}${keepsImageTorch ? ON_IMAGE_TORCH : ""}`,
+      [INSTALLER, ...new Set(options)].join(" "),
+      ACTIVATE,
+      "",
+    ].join("\n"),
     options: [...new Set(options)],
     network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set([...recipe.paths, ...local.paths])].filter((path) => path !== ""),
@@ -130,11 +145,44 @@ export async function planInstallation(
       ...warnings,
       ...recipe.warnings,
       ...local.warnings,
-      ...(torch ? torchWarnings(torch.pin, torch.isCertain) : []),
+      ...(torch ? torchWarnings(torch.pin, torch.isCertain, !recipe.isIsolated) : []),
       ...(gpus > 0 ? cpuOnlyFindings(recipe, wishes.imports) : []),
       ...loginWarnings(addresses),
     ],
   };
+}
+
+/** Throws `USAGE` if something other than the installer would bring a torch of its own. */
+function requireLiftableTorch(
+  { isIsolated }: InstallRecipe,
+  { callsOf }: PackageUsage,
+  added: readonly string[],
+): void {
+  const pin = added
+    .flatMap((line) => requirementsIn(line, ""))
+    .find(({ name, versions }) => /^torch(vision|audio)?$/.test(name) && versions !== "");
+  if (pin !== undefined)
+    throw new DekuperError(
+      "USAGE",
+      `--image-torch and --with ${pin.name}${pin.versions} exclude each other.`,
+    );
+  if (isIsolated)
+    throw new DekuperError("USAGE", "--image-torch: uv gives the script an environment of its own.", {
+      hint: "Start the script with python instead.",
+    });
+  const installsProject = ([verb, ...rest]: readonly string[]): boolean =>
+    verb === "sync" || (verb === "install" && rest.some((word) => /^(-r|--requirement|\.(\[|$))/.test(word)));
+  const tool =
+    ["uv", "pip", "pip3"].find((name) => callsOf(name).some(installsProject)) ??
+    (callsOf("poetry").some(([verb]) => verb === "install" || verb === "sync") ? "poetry" : undefined);
+  if (tool !== undefined)
+    throw new DekuperError(
+      "USAGE",
+      `--image-torch: the command itself installs the project's pins with ${tool}.`,
+      {
+        hint: "Leave that step out. The packages are installed before the command starts.",
+      },
+    );
 }
 
 /** Adds the requirements of `--with`, which win over the project's pins. */

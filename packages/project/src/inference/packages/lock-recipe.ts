@@ -14,7 +14,7 @@ import {
 } from "./recipe.ts";
 import { optionValuesIn, type PackageUsage } from "./requests.ts";
 import { scanText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
-import { isTorch, requiredCudaVersion } from "./torch.ts";
+import { isTorch, requiredCudaVersion, withoutLiftedTorch } from "./torch.ts";
 import { normalizePackageName } from "./versions.ts";
 
 /** How uv or Poetry installs a project. */
@@ -99,20 +99,21 @@ export function poetryRecipe(
 
 /** The environment can import the image's packages unless it has its own torch. */
 async function syncRecipe(
-  { files, imports }: PackageUsage,
+  { files, imports, unpinned }: PackageUsage,
   project: PythonProject,
   sync: SyncPlan,
 ): Promise<InstallRecipe> {
   const { file, folder, requirements, addresses } = sync;
+  const pinned = withoutLiftedTorch(requirements, unpinned);
   const [, chosen] =
     /^\s*(?:cpython[-@])?(3\.\d+)/m.exec(
       (await scanText(files, joinPaths(folder, ".python-version"))) ?? "",
     ) ?? [];
   const python =
     chosen === undefined
-      ? requiredPython(sync.python, requirements)
+      ? requiredPython(sync.python, pinned)
       : requiredPython(`${sync.python},=${chosen}`, []);
-  const pin = requirements.find(isTorch);
+  const pin = pinned.find(isTorch);
   const references = await Promise.all(
     sync.locals.map(async ({ name, path }) => ({
       name: normalizePackageName(name),
@@ -128,7 +129,7 @@ async function syncRecipe(
     ...(pin ? ["--own-torch"] : python ? unlistedTorchOptions(imports, requirements) : []),
   ];
   const cuda = requiredCudaVersion(
-    requirements,
+    pinned,
     addresses.map(({ url }) => url).filter((url) => url.includes("/torch-")),
   );
   return {

@@ -12,7 +12,7 @@ import {
 import type { PackageUsage } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import { stringsOf, tableOf } from "./text.ts";
-import { requiredCudaVersion, torchPinOf } from "./torch.ts";
+import { requiredCudaVersion, torchPinOf, withoutLiftedTorch } from "./torch.ts";
 import { type Requirement, requirementsIn } from "./versions.ts";
 
 /** Requirements files that are installed by a single pip command. */
@@ -57,10 +57,11 @@ export function pipRecipe(
   const included = own === undefined ? project : undefined;
   const requirements = [...lists, script, main, included].flatMap((one) => one?.requirements ?? []);
   const addresses = [...lists, script, project].flatMap((one) => one?.addresses ?? []);
-  const python = isOffline
-    ? undefined
-    : requiredPython(script?.python || (project?.python ?? ""), requirements);
-  const pin = torchPinOf(requirements);
+  const pinned = withoutLiftedTorch(requirements, wishes.unpinned).filter(
+    ({ name }) => !wishes.unpinned.includes(name),
+  );
+  const python = isOffline ? undefined : requiredPython(script?.python || (project?.python ?? ""), pinned);
+  const pin = torchPinOf(pinned);
   const hasWheel = (name: string) =>
     addresses.some(({ url }) => url.replaceAll("_", "-").includes(`/${name}-`));
   const compiled = requirements.filter(({ name }) => BUILT_WITH_TORCH.test(name) && !hasWheel(name));
@@ -96,12 +97,12 @@ export function pipRecipe(
     sets: [...(compiled.length > 0 ? ["github"] : []), ...(isOffline ? [] : ["conda"])],
     torch: pin && { pin, isCertain: false },
     cuda: requiredCudaVersion(
-      requirements,
+      pinned,
       addresses.map(({ url }) => url),
     ),
     warnings: [
       ...lists.flatMap(({ warnings }) => warnings),
-      ...oldPinWarnings(python),
+      ...oldPinWarnings(python, wishes),
       ...compilerWarnings(compiled),
     ],
   };
@@ -119,10 +120,13 @@ function importedDevelopmentPackages(
   );
 }
 
-function oldPinWarnings(python: PythonRequest | undefined): TaskWarning[] {
+function oldPinWarnings(python: PythonRequest | undefined, { keepsImageTorch }: PackageUsage): TaskWarning[] {
   const [oldest] = python?.old ?? [];
   if (!python?.isRare || oldest === undefined) return [];
-  const message = `${oldest.file} asks for ${oldest.name}${oldest.versions}, which is too old for the image's Python. Setup then installs Python ${python.best}, without the image's torch and other packages.`;
+  const outcome = keepsImageTorch
+    ? `--image-torch keeps that Python, so lift this pin too: --with ${oldest.name}`
+    : `Setup then installs Python ${python.best}, without the image's torch and other packages.`;
+  const message = `${oldest.file} asks for ${oldest.name}${oldest.versions}, which is too old for the image's Python. ${outcome}`;
   return [{ kind: "packages", message }];
 }
 

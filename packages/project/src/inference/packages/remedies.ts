@@ -32,6 +32,9 @@ const LACKS_COMPILER =
   /InvalidCxxCompiler|No working C\+\+ compiler|Failed to find C compiler|Python\.h: No such|command '[\w/-]*(gcc|g\+\+|cc|c\+\+)' failed: No such|No such file or directory: '[\w-]*(gcc|g\+\+|c\+\+)'/;
 
 const MISSING_LIBRARY = /(?<![\w/.-])((lib[\w.+-]+?\.so)(?:\.\w+)*): cannot open shared object/;
+/** Packages that load a library through ctypes, such as pyglet, PyOpenGL and soundfile, report it by its short name. */
+const MISSING_SHORT_NAME =
+  /\b(?:[Ll]ibrary "([\w+-]+)" not found|Unable to (?:load|find) ([\w+-]+) (?:shared )?library|\w*Error: ([\w+-]+) library not found|no library called "(?:lib)?([\w+]+)|have (OpenGL) install)/;
 /** These come with the driver, torch or Python, or need a service or rights that a pod lacks. */
 const NOT_FROM_APT =
   /^lib(cu(?!rl|ps\.)|nv|nccl|npp|torch|c10|python)|^(nv|python|pip[\d.]*$)|^(conda|docker|sudo|systemctl|srun|sbatch|scontrol)$/;
@@ -53,6 +56,8 @@ swig time tmux tree unzip wget zip zstd`
     xz: "xz-utils",
     "libEGL.so": "libegl1",
     "libGL.so": "libgl1",
+    "libGLU.so": "libglu1-mesa",
+    "libOpenGL.so": "libgl1,libglu1-mesa",
     "libOSMesa.so": "libosmesa6",
     "libSM.so": "libsm6",
     "libXext.so": "libxext6",
@@ -106,7 +111,8 @@ export async function findPackageRemedy(
 
 async function remedyForError(error: string, project?: RemedyProject): Promise<PackageRemedy | undefined> {
   if (LACKS_COMPILER.test(error)) return remedy("apt", "g++");
-  const [, library, unversioned] = MISSING_LIBRARY.exec(error) ?? [];
+  const short = MISSING_SHORT_NAME.exec(error)?.slice(1).find(Boolean);
+  const [, library = short && `lib${short}.so`, unversioned = library] = MISSING_LIBRARY.exec(error) ?? [];
   if (library !== undefined && !NOT_FROM_APT.test(library))
     return remedy("apt", SYSTEM_PACKAGES.get(unversioned ?? "") ?? library);
   const message = error

@@ -13,6 +13,8 @@ export interface PackageRequests {
   readonly with?: readonly string[] | undefined;
   /** The project's extras to install, in addition to those that the code appears to need. */
   readonly extra?: readonly string[] | undefined;
+  /** Keeps the image's torch and Python, whatever the project pins. */
+  readonly imageTorch?: boolean | undefined;
 }
 
 /** As in uv, a comma separates packages, except between extras or version bounds. */

@@ -14,6 +14,10 @@ export interface PackageUsage {
   readonly imports: ReadonlySet<string>;
   /** The extras that the user has asked for. */
   readonly extras: readonly string[];
+  /** The packages whose pins the user has lifted, by naming them without a version. */
+  readonly unpinned: readonly string[];
+  /** True with `--image-torch`, which also counts torch as unpinned. */
+  readonly keepsImageTorch: boolean;
   /** Tells whether the code imports a module anywhere, or the command runs it. */
   mayImport(module: string): boolean;
   /** Returns the arguments of each call of a program. */
@@ -38,7 +42,10 @@ export function detectPackageUsage(
     gpus,
     command,
     extras = [],
-  }: { files: ProjectFiles; gpus: number; command: string; extras?: readonly string[] },
+    unpinned = [],
+    keepsImageTorch = false,
+  }: Pick<PackageUsage, "files" | "gpus"> &
+    Partial<Pick<PackageUsage, "extras" | "unpinned" | "keepsImageTorch">> & { command: string },
   sources: readonly { readonly path: string; readonly text: string }[],
 ): PackageUsage {
   const scripts = [command, ...sources.filter(isShellSource).map(({ text }) => text)];
@@ -69,7 +76,17 @@ export function detectPackageUsage(
     ...optionValuesIn(calls, "-m").map((name) => name.replace(/\..*/, "")),
   ]);
   const mayImport = (module: string) => anywhere.has(module);
-  return { files, gpus, extras, mayImport, modules: [...new Set(modules)].sort(), imports, callsOf };
+  return {
+    files,
+    gpus,
+    extras,
+    unpinned,
+    keepsImageTorch,
+    mayImport,
+    modules: [...new Set(modules)].sort(),
+    imports,
+    callsOf,
+  };
 }
 
 /** Returns the values of an option, such as `--extra a --extra=b`. */

@@ -1,4 +1,4 @@
-import type { TaskWarning } from "@dekuper/protocol";
+import { msg, onCommandLine, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import { allowsOnlyOlderThan, allowsVersion, type Requirement, versionBounds } from "./versions.ts";
 
 /** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
@@ -21,6 +21,17 @@ const DEFAULT_CUDA = [
 const TORCH_COUPLED_PACKAGES = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
 
 export const isTorch = ({ name }: Pick<Requirement, "name">): boolean => /^(py)?torch$/.test(name);
+
+/** The packages that belong to one release of torch, as far as a plan reads them. The installer knows all. */
+const TORCH_COMPANION =
+  /^(torch(vision|audio)?|pytorch(-(cpu|gpu|cuda))?|cpuonly|nvidia-cuda-runtime(-cu\d+)?)$/;
+
+/** Returns the requirements without torch and its companions, if the user has lifted the pin on torch. */
+export const withoutLiftedTorch = (
+  requirements: readonly Requirement[],
+  unpinned: readonly string[],
+): readonly Requirement[] =>
+  unpinned.includes("torch") ? requirements.filter(({ name }) => !TORCH_COMPANION.test(name)) : requirements;
 
 /** Returns the requirement, if any, that may conflict with the image's torch version. */
 export function torchPinOf(requirements: readonly Requirement[]): Requirement | undefined {
@@ -61,11 +72,17 @@ export function parseCudaBuild(text: string): string | undefined {
 }
 
 /** Warns that the project may replace the image's torch. `isCertain` means that it does so whatever version the image has. */
-export function torchWarnings({ name, versions, file }: Requirement, isCertain: boolean): TaskWarning[] {
+export function torchWarnings(
+  { name, versions, file }: Requirement,
+  isCertain: boolean,
+  canLift: boolean,
+): TaskWarning[] {
   const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
   const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
   const message = isCertain
     ? `${asked}, so ${download}`
     : `${asked}. If the image's torch does not fit, ${download}`;
-  return [{ kind: "packages", message }];
+  const isLiftable = canLift && file !== "--with" && TORCH_COMPANION.test(name);
+  const advice = isLiftable ? onCommandLine(" --image-torch avoids that.") : "";
+  return [taskWarning("packages", msg`${message}${advice}`)];
 }

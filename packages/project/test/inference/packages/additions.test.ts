@@ -234,6 +234,11 @@ it("finds the flag that supplies what a run lacked", async () => {
     [{ error: "InvalidCxxCompiler: No working C++ compiler found" }, "apt g++"],
     [{ error: "ImportError: libGL.so.1: cannot open shared object file" }, "apt libgl1"],
     [{ error: "OSError: libglib-2.0.so.0: cannot open shared object file" }, "apt libglib-2.0.so.0"],
+    [{ error: 'ImportError: Library "GLU" not found.' }, "apt libglu1-mesa"],
+    [{ error: "ImportError: ('Unable to load OpenGL library', 'GL')" }, "apt libgl1,libglu1-mesa"],
+    [{ error: "ImportError:\n HINT: make sure you have OpenGL installed." }, "apt libgl1,libglu1-mesa"],
+    [{ error: "OSError: sndfile library not found" }, "apt libsndfile1"],
+    [{ error: "ImportError: Unable to find zbar shared library" }, "apt libzbar.so"],
     [{ error: "OSError: ./build/libown.so: cannot open shared object file" }, undefined],
     [{ error: "ImportError: libcudart.so.11.0: cannot open shared object file" }, undefined],
     [{ program: "nvidia-smi", isInstalledHere: true }, undefined],
@@ -268,4 +273,62 @@ it("takes a missing module's package from a lock file only if it comes from the 
     (await Promise.all(found)).map((one) => one?.value),
     ["open-kit==1.2", undefined, undefined, "verse==1.2"],
   );
+});
+
+describe("--image-torch", () => {
+  const PINS = ["torch==2.0.1+cpu", "torchvision==0.15.2", "nvidia-cuda-runtime-cu11==11.7.99"];
+  const lock = PINS.map((pin) => pin.replace(/(.*)==(.*)/, '[[package]]\nname = "$1"\nversion = "$2"')).join(
+    "\n",
+  );
+  const PROJECTS = [
+    { "requirements.txt": PINS.join("\n") },
+    { "pyproject.toml": `[project]\nname = "toy"\ndependencies = ${JSON.stringify(PINS)}` },
+    { "pyproject.toml": PROJECT, "uv.lock": lock },
+    { "pyproject.toml": POETRY, "poetry.lock": lock },
+    { "environment.yml": "dependencies: [pytorch=2.0.1, pytorch-cuda=11.7]" },
+  ];
+  const planned = (files: Record<string, string>, requested?: SetupAdditions, command = ["train.py"]) =>
+    inferTask({ files: aLab(files).files, command, gpu: "1", requested });
+
+  it("plans for the image's torch, as `--with torch` does, whichever file pins another", async () => {
+    for (const files of PROJECTS) {
+      const { warnings } = await planned(files);
+      assert.match(warnings.map(({ message }) => message).join(), /--image-torch avoids that/);
+      for (const requested of [{ imageTorch: true }, { with: ["torch"] }]) {
+        const { file, warnings } = await planned(files, requested);
+        assert.deepEqual(
+          [warnings, file.resources.cuda, file.resources.capability],
+          [[], undefined, undefined],
+        );
+        assert.doesNotMatch(String(file.setup), /--own-torch|--python/);
+        assert.match(String(file.setup), /dekuper-install .*--(image-|with )torch/);
+      }
+    }
+  });
+
+  it("names another pin that the image's Python cannot install, until --with lifts it", async () => {
+    const files = { "requirements.txt": "torch==1.8.0\nnumpy==1.19.5" };
+    assert.match((await planned(files, { imageTorch: true })).warnings[0]?.message ?? "", /--with numpy$/);
+    assert.deepEqual((await planned(files, { imageTorch: true, with: ["numpy"] })).warnings, []);
+  });
+
+  it("reaches the installer of a task file", async () => {
+    const { setup } = await aLab().add({ setup: "dekuper-install -r a.txt" }, { imageTorch: true });
+    assert.deepEqual(installerArgumentsIn(String(setup)), ["--image-torch", "-r", "a.txt"]);
+  });
+
+  it("is refused if something else would install a pin", async () => {
+    const [files = {}] = PROJECTS;
+    const imageTorch = true;
+    await assert.rejects(
+      aLab().add({ setup: "pip install -r a.txt" }, { imageTorch }),
+      /without dekuper-install/,
+    );
+    await assert.rejects(planned(files, { imageTorch, with: ["torch==2.5"] }), /exclude each other/);
+    for (const step of ["uv sync", "poetry install", "pip install -r requirements.txt"])
+      await assert.rejects(
+        planned(files, { imageTorch }, [`${step} && python train.py`]),
+        /the command itself/,
+      );
+  });
 });
