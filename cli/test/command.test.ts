@@ -109,7 +109,10 @@ describe("dekuper", () => {
       const lines = stdout.trimEnd().split("\n");
       assert.equal(lines.flatMap((line) => line.match(/.{1,80}/g) ?? line).length, 12, stdout);
       for (const line of lines.slice(0, -1)) assert.ok(line.length <= 80, line);
-      assert.match(stdout, /^command +echo name-0.* …\nsetup +Installs requirements\.txt and the project$/ms);
+      assert.match(
+        stdout,
+        /^command +echo name-0.* … .*name-19\nsetup +Installs requirements\.txt and the project$/ms,
+      );
       assert.match(
         stdout,
         /^secrets .* HF_TOKEN\nprovider +Test GPUs, .*\ncost .* at most, 0\.05 dUSD an hour/m,
@@ -118,6 +121,19 @@ describe("dekuper", () => {
       const { json, stderr } = await plan("--json");
       assert.equal(json<{ setup: string }>().setup, setup);
       assert.match(stderr, /^setup +Installs requirements.*^secrets .* HF_TOKEN$/ms);
+    });
+
+    it("saves a task file that takes arguments, which a resume repeats", async () => {
+      await market.newConsumer();
+      const file = await market.task("noted", "echo >>/output/note");
+      const saved = await market.run(["plan", file, "--save", "copy.yaml", "--cpu", "1", "--", "a=1"]);
+      assert.match(saved.stdout, /^next: dekuper run copy\.yaml$/m, saved.stderr);
+      assert.equal((await market.run(["run", "copy.yaml", "--yes", "--", "b=it's"])).code, 0);
+      const resumed = async (...rest: string[]) =>
+        (await market.run(["plan", "copy.yaml", "--resume", "--json", ...rest])).json<{ command: string }>()
+          .command;
+      assert.equal(await resumed(), "echo >>/output/note a=1 'b=it'\\''s'");
+      assert.equal(await resumed("--"), "echo >>/output/note a=1");
     });
 
     it("says in words why a provider cannot take a task", async () => {

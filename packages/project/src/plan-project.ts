@@ -10,6 +10,7 @@ import {
   type TaskSpec,
   type TaskWarning,
 } from "@dekuper/protocol";
+import { multirunHints } from "./command/hydra-multirun.ts";
 import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { launcherFindings, type Spread } from "./command/launcher.ts";
@@ -95,6 +96,7 @@ export async function planProject(request: ProjectRequest): Promise<ProjectPlan>
       ...carriedWarningsOf(file, { ...shared.spec, mounts: Object.values(file.volumes ?? {}) }),
       ...shared.warnings,
       ...(await slurmHints(command.text, inputs)),
+      ...multirunHints(command.text, scripts),
       ...(await launcherFindings(command, file.translated?.commandText, request.spread, inputs)),
       ...(await unreadSweepFindings(file, command, inputs)),
     ],

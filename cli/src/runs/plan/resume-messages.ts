@@ -17,7 +17,8 @@ const MAX_LISTED_REPLACED_FILES = 200;
 export function resumeFields({
   resume: facts,
   trials = 1,
-}: Partial<Pick<Proposal, "resume" | "trials">>): (readonly [string, string])[] {
+  task,
+}: Partial<Pick<Proposal, "resume" | "trials" | "task">>): (readonly [string, string])[] {
   if (facts === undefined || trials > 1) return [];
   const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
   const what = [
@@ -35,8 +36,11 @@ export function resumeFields({
       ? "from the beginning"
       : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
   const replaced = `the saved ${formatPathList(replacedFiles, MAX_LISTED_REPLACED_FILES)}`;
+  // A checkpoint or `onRestart` shows that the script was written to resume. Any script leaves files behind.
+  const mayStartOver = from !== null && checkpointFiles === 0 && task?.spec.restartCommand === undefined;
+  const caveat = mayStartOver ? ["Unless the command loads them itself, it starts over."] : [];
   return [
-    ["resume", [start, ...notes].join("\n")],
+    ["resume", [start, ...caveat, ...notes].join("\n")],
     ...(changedInputs.length > 0
       ? [["changed", formatPathList(changedInputs, MAX_LISTED_CHANGED_INPUTS)] as const]
       : []),

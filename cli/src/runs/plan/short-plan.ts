@@ -109,8 +109,9 @@ export function shortPlanFields(
   ].filter(fieldHasText);
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;
   const room = Math.max(MIN_WRAP_WIDTH, Math.min(MAX_PLAN_WIDTH, columns || MAX_PLAN_WIDTH) - indent);
+  const setup = summarizeSetup(describeSetup(task));
   const cuttable: PlanField[] = [
-    ["setup", summarizeSetup(describeSetup(task))],
+    ["setup", setup && wrapAndElide(setup, room, 1)[0]],
     [
       "unused",
       task.unusedPackageFiles?.length ? formatListToWidth(task.unusedPackageFiles, room) : undefined,
@@ -134,7 +135,7 @@ export function shortPlanFields(
   const wraps = Math.floor(`next:${next}`.length / MAX_PLAN_WIDTH);
   const spare =
     MAX_FIELD_LINES - wraps - single.length - whole.reduce((sum, [, text]) => sum + linesOf(text), 0);
-  const command = wrapAndTruncate(describeCommand(task), room, Math.max(1, spare));
+  const command = wrapAndElide(describeCommand(task), room, Math.max(1, spare));
   const images: [string, string][] =
     command.length < spare ? [["image", truncateToWidth(image.replace(/@.*/, ""), room)]] : [];
   return [
@@ -177,13 +178,29 @@ function formatListToWidth(names: readonly string[], room: number): string {
 const truncateToWidth = (text: string, room: number): string =>
   displayWidth(text) > room ? `${[...text].slice(0, room - 1).join("")}…` : text;
 
-/** Word-wraps text to `room` columns and at most `most` lines. The last line ends in an ellipsis if text was dropped. */
-function wrapAndTruncate(text: string, room: number, most: number): string[] {
+function wrap(text: string, room: number): string[] {
   const piece = new RegExp(`.{1,${room}}(?= |$)|.{${room}}`, "gu");
-  const lines = text
+  return text
     .replaceAll("\t", "  ")
     .split("\n")
     .flatMap((line) => line.match(piece)?.map((one, at) => (at > 0 ? one.trimStart() : one)) ?? []);
+}
+
+/**
+ * Word-wraps text to `room` columns and at most `most` lines. A longer text loses its middle, because its start names the
+ * program, and its end has the arguments that differ between runs.
+ */
+export function wrapAndElide(text: string, room: number, most: number): string[] {
+  const lines = wrap(text, room);
   if (lines.length <= most) return lines;
-  return [...lines.slice(0, most - 1), `${[...(lines[most - 1] ?? "")].slice(0, room - 2).join("")} …`];
+  const flat = text
+    .trim()
+    .replace(/\s*\\\n\s*/g, " ")
+    .replace(/\s*\n\s*/g, "; ");
+  const [start = ""] = wrap(flat, Math.floor(room / 3));
+  let end = [...flat.slice(start.length)].slice(-room * most).join("");
+  if (start.length + end.length === flat.length && wrap(flat, room).length <= most) return wrap(flat, room);
+  do end = end.replace(/^ *(\S+ +(?=\S)|.)/u, "");
+  while (wrap(`${start} … ${end}`, room).length > most);
+  return wrap(`${start} … ${end}`, room);
 }

@@ -16,5 +16,8 @@ it("tune asks for the encoding of folders whose names are not UTF-8, and applies
   }
   const check = (...flags: string[]) => runHere(["tune", photos, "--check", ...flags], { stateDir });
   assert.match((await check()).stderr, /--encoding windows-1252: "Vögel"/);
-  assert.match((await check("--encoding", "windows-1252")).stdout, /^labels +Hunde \(6\), Vögel \(6\)$/m);
+  assert.match(
+    (await check("--encoding", "windows-1252")).stdout,
+    /^labels +of all 12 rows: Hunde \(6\), Vögel \(6\)$/m,
+  );
 });

@@ -24,7 +24,7 @@ it("tune --check shows cells as text, within 80 columns, and needs no market", a
   const stateDir = scratchFolder({ "a.csv": TABLE });
   const { code, seen } = await askHere(["tune", join(stateDir, "a.csv"), "--check"], { stateDir });
   assert.equal(code, 0, seen);
-  assert.match(seen, /^rows +17 to train on, 5 held out\nlabels +007 \(11\), NA \(11\)$/m);
+  assert.match(seen, /^rows +17 to train on, 5 held out\nlabels +of all 22 rows: 007 \(11\), NA \(11\)$/m);
   assert.match(seen, /^preview +=1\+1 → 007\n +\?\[2J\? → NA\n +長{30}… → NA$/m);
 });
 
@@ -37,6 +37,7 @@ it("tune --check takes test rows, shows a whole example, and names both answers 
   assert.match(stdout, /20 to train on, 20 held out \(your test rows\)/, stderr);
   assert.match(stdout, /^example +\[text\]\n +Row\n +0\n +\[label, learned\] 0$/m);
   assert.match(stderr, /warning: The column "title".*--text '\{text\}\\n\{title\}'.*--ignore title/s);
+  assert.match(stderr, /A launch asks about this/);
 });
 
 it("tune stops at an open question, even with --yes, until it is answered or allowed", async () => {

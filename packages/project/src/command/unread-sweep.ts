@@ -4,6 +4,7 @@
  */
 import type { SourceFolder, TaskFile, TaskWarning } from "@dekuper/protocol";
 import { baseNameOf } from "../base/paths.ts";
+import { importsHydra } from "./hydra-multirun.ts";
 import { MAX_SOURCE_BYTES } from "./script-search.ts";
 import { readCommandSources } from "./sources.ts";
 import type { TaskCommand } from "./task-command.ts";
@@ -49,7 +50,7 @@ export async function unreadSweepFindings(
     const text = new TextDecoder().decode(await other.read(0, other.size));
     unread = unread.filter((name) => !isReadIn(text, name));
   }
-  const usesHydra = sources.some((text) => /^(?:import|from) hydra\b/m.test(text));
+  const usesHydra = importsHydra(sources);
   return unread.map((name) => {
     const remedy = usesHydra
       ? `To override Hydra's setting, sweep \`++${name}\`.`

@@ -67,6 +67,7 @@ export function dataFields(data: CheckedData): Field[] {
   const counts = labels
     .slice(0, LISTED_LABELS)
     .map(({ label, rows }) => `${excerpt(label)} (${formatCount(rows)})`);
+  const total = labels.reduce((sum, { rows }) => sum + rows, 0);
   if (labels.length > LISTED_LABELS)
     counts.push(`and ${counted(labels.length - LISTED_LABELS, "more label")}`);
   return [
@@ -74,7 +75,7 @@ export function dataFields(data: CheckedData): Field[] {
     ["columns", roles.join(", ") || undefined],
     ["unused", quotedList(unusedColumns) || undefined],
     ["rows", describeRows(data)],
-    ["labels", counts.join(", ") || undefined],
+    ["labels", counts.length > 0 ? `of all ${counted(total, "row")}: ${counts.join(", ")}` : undefined],
     ["preview", preview.slice(0, SHOWN_ROWS).map(describeRow).join("\n") || undefined],
   ];
 }

@@ -40,6 +40,10 @@ export const tune: Handler<TuneFlags> = async (context, [path = ""], flags) => {
       context.out.warn(
         `${long} ${isFixed ? "The rest is cut off." : "A launch raises that limit if the model reads more, and otherwise cuts them."}`,
       );
+    if (data.questions.length > 0)
+      context.out.note(
+        "A launch asks about this, and stops if nobody can answer. The flags above settle it.",
+      );
     return {
       json: { data },
       print: (out) => {
