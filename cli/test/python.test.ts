@@ -78,6 +78,23 @@ except dekuper.DekuperError as error:
     );
   });
 
+  it("give a task file arguments of any type, plan a sweep, and verify a result", {
+    skip: unless("python"),
+  }, async () => {
+    await market.write("shown.yaml", task("printf >/output/got '%s|' \"$V\""));
+    const code = `import dekuper, pathlib
+run = dekuper.run("shown.yaml", ["a b", 0.5, [1, "x"], pathlib.Path("p")], env={"V": {"a": None}})
+output = run.fetch()["outputPath"]
+print(open(f"{output}/got").read())
+values = {"model.head": [{"sizes": [1, 2], "act": "a b"}, None]}
+print(*(trial["model.head"] for trial in dekuper.plan("shown.yaml", ["seed=1"], values=values)["trials"]))
+print(dekuper.verify(output)["isVerified"], dekuper.gpus(), dekuper.list_runs()[0]["name"])`;
+    assert.equal(
+      await python(code),
+      '{"a":null}|a b|0.5|[1,"x"]|p|\n{sizes:[1,2],act:"a b"} null\nTrue [] shown\n',
+    );
+  });
+
   it("stop the attached runs of a cancelled CI job, and no others", { skip: unless("python") }, async () => {
     for (const name of ["attached", "detached"]) await market.write(`${name}.yaml`, task("sleep 600"));
     const job = market.user.with({ env: { CI: "true" } }).python(`import dekuper

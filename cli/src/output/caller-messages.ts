@@ -73,7 +73,7 @@ export function describeSetting(
 const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   wait: "`wait=True`",
   to: "`to=`",
-  name: "`name` in a task file",
+  name: "`name=`",
   interruptible: "`interruptible=True`",
   trust: '`trust="anyone"`',
   resume: "`resume=True`",

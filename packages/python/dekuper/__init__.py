@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal
 
-from dekuper.cancellation import stop_at_exit, stop_if_cancelled
 from dekuper.command import DekuperError, Json, answer
-from dekuper.runs import Group, LogPiece, Run, _Deadline, _run_of, _to_flags, _warn
+from dekuper.launching import attach, launch, submit, task_flags, task_variables, without
+from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags
 from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
 from dekuper.snapshots import commit
-from dekuper.sweep_values import sweep_argument
-from dekuper.tuned import predict
+from dekuper.sweep_values import sweep_argument, text_of
+from dekuper.tuned import export, predict, tune
 
 __all__ = [
     "DekuperError",
@@ -26,21 +25,24 @@ __all__ = [
     "clear_copies",
     "commit",
     "copies",
+    "export",
     "find",
     "find_group",
+    "gpus",
+    "list_runs",
     "plan",
     "predict",
     "run",
     "run_commands",
     "sweep",
+    "tune",
+    "verify",
 ]
-
-_PHASES_BEFORE_LAUNCH = ("waiting", "hiring")
 
 
 def plan(
     file: Path,
-    args: Sequence[str] = (),
+    args: Sequence[object] = (),
     *,
     name: str | None = None,
     gpu: str | None = None,
@@ -57,11 +59,12 @@ def plan(
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
+    image_torch: bool = False,
     apt: Words = (),
     setup: Words = (),
     rebuild: bool = False,
     duration: str | None = None,
-    env: Mapping[str, str] | None = None,
+    env: Mapping[str, object] | None = None,
     keep: str | None = None,
     signal: str | None = None,
     retries: int | None = None,
@@ -82,26 +85,24 @@ def plan(
     controller_disk: str | None = None,
     share_bucket_login: bool = False,
     slurm: bool = False,
+    wait: bool = False,
+    values: Mapping[str, Iterable[object]] | None = None,
+    max_parallel: int | None = None,
+    metric: str | None = None,
+    rerun: bool = False,
+    only_failed: bool = False,
 ) -> Json:
     """Returns the price of a task file, script or command, and the providers that would accept it.
 
-    Nothing is launched. The arguments mean the same as for `run`.
+    Nothing is launched. The arguments mean the same as for `run`, and with `values` as for `sweep`.
     """
-    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
-    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(name=name, after=_name_of(after))
-    flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
-    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
+    flags = task_flags(without(locals(), "file", "args", "values"))
+    return answer(["plan", *flags, *_sweep_flags(values or {}), *_task_words(file, args)], task_variables(env))
 
 
 def run(
     file: Path,
-    args: Sequence[str] = (),
+    args: Sequence[object] = (),
     *,
     name: str | None = None,
     gpu: str | None = None,
@@ -118,11 +119,12 @@ def run(
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
+    image_torch: bool = False,
     apt: Words = (),
     setup: Words = (),
     rebuild: bool = False,
     duration: str | None = None,
-    env: Mapping[str, str] | None = None,
+    env: Mapping[str, object] | None = None,
     to: Path | None = None,
     if_running: Literal["replace", "new"] | None = None,
     wait: bool = False,
@@ -157,8 +159,10 @@ def run(
 
     Args:
         file: A task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
+        args: The command's arguments. Numbers and paths become text, and lists and dictionaries JSON.
         with_packages: The values of `--with`.
         extras: The values of `--extra`.
+        image_torch: Uses the image's torch and Python instead of those that the project pins.
         to: The folder to download the result to.
         if_running: What to do if a run with the same name is still running.
         wait: Waits for a provider to become available.
@@ -173,34 +177,14 @@ def run(
         controller: The nodes that may host that controller.
         stop_on_exit: Stops the run when this program exits, unless the program is killed.
     """
-    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
-    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(name=name, after=_name_of(after))
-    flags += _to_flags(resume=resume, earlier=earlier, previous=previous)
-    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
-    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    flags += _to_flags(to=to, wait=wait)
-    submitted = _submit(file, args, env, if_running, flags, is_single=True, detach=detach)
-    [started] = _runs_from_submission([submitted], stop_on_exit, detach)
-    if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
-        return started
-    try:
-        status = started._poll_until(lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1, _Deadline())
-    except KeyboardInterrupt:
-        started.stop()
-        raise
-    if not status["leases"]:
-        raise DekuperError(status["end"]["error"] or {"code": "WRONG_STATE", "message": status["end"]["words"]})
-    return started if "members" in submitted else _run_of(status)
+    options = without(locals(), "file", "args")
+    return launch("run", _task_words(file, args), options)[0]
 
 
 def sweep(
     file: Path,
     values: Mapping[str, Iterable[object]],
-    args: Sequence[str] = (),
+    args: Sequence[object] = (),
     *,
     max_parallel: int | None = None,
     metric: str | None = None,
@@ -219,6 +203,7 @@ def sweep(
     allow_host: Words = (),
     with_packages: Words = (),
     extras: Words = (),
+    image_torch: bool = False,
     apt: Words = (),
     setup: Words = (),
     rebuild: bool = False,
@@ -227,7 +212,7 @@ def sweep(
     retries: int | None = None,
     idle: str | None = None,
     hang: str | None = None,
-    env: Mapping[str, str] | None = None,
+    env: Mapping[str, object] | None = None,
     to: Path | None = None,
     if_running: Literal["replace", "new"] | None = None,
     only: Words = (),
@@ -254,18 +239,9 @@ def sweep(
     code and data is kept, unless `rerun` is set. With `only_failed`, it is kept even if the code has changed. With
     `resume`, the others continue from their saves. `find_group` returns the sweep as a whole.
     """
-    sweep_arguments = [sweep_argument(key, choices) for key, choices in values.items()]
-    flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
-    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _to_flags(input=input, exclude_output=exclude_output, allow_host=allow_host, interruptible=interruptible)
-    flags += _to_flags(**{"with": with_packages}, extra=extras, apt=apt, setup=setup, rebuild=rebuild)
-    flags += _to_flags(signal=signal, trust=trust, slurm=slurm, per_gpu=per_gpu, retries=retries, idle=idle, hang=hang)
-    flags += _to_flags(name=name, after=_name_of(after))
-    flags += _to_flags(trust_saved=trust_saved, allow=allow, managed=managed, controller=controller)
-    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    flags += _to_flags(resume=resume, rerun=rerun, only_failed=only_failed, max_parallel=max_parallel, metric=metric)
-    submitted = _submit(file, args, env, if_running, flags, commands=_commands)
-    return _runs_from_submission(submitted["trials"], stop_on_exit)
+    options = without(locals(), "file", "args", "values", "_commands")
+    words = [*_sweep_flags(values), *(["--commands=-"] if _commands else []), *_task_words(file, args)]
+    return attach(submit("run", words, options, stdin=_commands)["trials"], options)
 
 
 def run_commands(commands: Iterable[str | Sequence[str]], file: Path | None = None, **options: Any) -> list[Run]:
@@ -299,6 +275,36 @@ def find_group(name: str) -> Group:
     return Group(name)
 
 
+def list_runs() -> list[Json]:
+    """Describes all your runs, newest first. `find` turns an entry's `id` into a handle."""
+    listed: list[Json] = answer(["list"])
+    return listed
+
+
+def gpus(*wanted: str) -> list[Json]:
+    """Lists the market's GPUs with their prices, cheapest first, or only those that match, such as "H100:8"."""
+    offered: list[Json] = answer(["gpus", "--", *wanted])["gpus"]
+    return offered
+
+
+def verify(
+    path: Path,
+    *,
+    receipt: Path | None = None,
+    strict: bool = False,
+    task: str | None = None,
+    payer: str | None = None,
+    extract: Path | None = None,
+) -> Json:
+    """Checks a result, or one of its files, against its receipt and the chain.
+
+    `isVerified` has the verdict. The keyword arguments correspond to the flags of `dekuper verify`.
+    """
+    flags = _to_flags(**without(locals(), "path"))
+    checked: Json = answer(["verify", *flags, "--", os.fspath(path)])
+    return checked
+
+
 def copies() -> list[Json]:
     """Lists the copies of run data, such as checkpoints, that this machine stores in addition to results.
 
@@ -317,47 +323,12 @@ def clear_copies(*runs: str) -> Json:
     return cleared
 
 
-def _name_of(earlier: str | Run | Group | None) -> str | None:
-    return earlier.id if isinstance(earlier, Run) else earlier.name if isinstance(earlier, Group) else earlier
+def _sweep_flags(values: Mapping[str, Iterable[object]]) -> list[str]:
+    return [f"--sweep={sweep_argument(name, choices)}" for name, choices in values.items()]
 
 
-def _submit(
-    file: Path,
-    args: Sequence[str],
-    env: Mapping[str, str] | None,
-    if_running: str | None,
-    flags: Sequence[str],
-    is_single: bool = False,
-    detach: bool = False,
-    commands: str = "",
-) -> Json:
-    choice = [f"--{if_running}"] if if_running else []
-    variables = _encode_task_env(env, is_single)
-    if not detach:
-        stop_if_cancelled()
-        variables["DEKUPER_CALLER_ATTACHED"] = "1"
-    listed = ["--commands=-"] if commands else []
-    task = ["--", os.fspath(file), *args] if file else []
-    submitted: Json = answer(["run", "--detach", *choice, *flags, *listed, *task], variables, commands)
-    if "expiring" in submitted:
-        _warn([submitted["expiring"]])
-    return submitted
-
-
-def _runs_from_submission(submitted: Sequence[Json], stop_on_exit: bool, detach: bool = False) -> list[Run]:
-    started = [_run_of(one) for one in submitted]
-    if stop_on_exit:
-        stop_at_exit(started)
-    if not detach:
-        stop_if_cancelled(started)
-    return started
-
-
-def _encode_task_env(env: Mapping[str, str] | None, is_single: bool = False) -> dict[str, str]:
-    """Packs the task's environment variables into one variable for the `dekuper` command.
-
-    They may be secret, and every user of this machine could read them if they were passed as arguments.
-    With `is_single`, the command refuses a Slurm array before it orders anything.
-    """
-    entries = [f"{name}={value}" for name, value in (env or {}).items()]
-    return {"DEKUPER_TASK_FLAGS": json.dumps({"env": entries, "isSingleRun": is_single})}
+def _task_words(file: Path, args: Sequence[object]) -> list[str]:
+    if isinstance(args, (str, bytes)):
+        hint = "Write a list, with one item for each argument."
+        raise DekuperError({"code": "USAGE", "message": f"The arguments {args!r} are one text.", "hint": hint})
+    return ["--", os.fspath(file), *map(text_of, args)] if file or args else []

@@ -16,12 +16,15 @@ from dekuper.command import DekuperError, answer
 from dekuper.runs import Run
 
 _attached_ids: list[str] = []
+_exit_ids: list[str] = []
 _previous_handlers: dict[int, Any] = {}
 
 
 def stop_at_exit(runs: Iterable[Run]) -> None:
     """Stops the runs, with one command, when this program exits."""
-    atexit.register(answer, ["stop", *(one for run in runs for one in run._ids())])
+    if not _exit_ids:
+        atexit.register(_stop, _exit_ids)
+    _exit_ids.extend(one for run in runs for one in run._ids())
     # By default, SIGTERM ends Python without running its `atexit` callbacks.
     if _is_main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
@@ -40,12 +43,24 @@ def stop_if_cancelled(runs: Iterable[Run] = ()) -> None:
             _previous_handlers[number] = signal.signal(number, _on_cancel)
 
 
+def _stop(ids: list[str]) -> None:
+    """Stops runs. The command stops none if it cannot find one, as after a deletion, so this then tries each half."""
+    try:
+        if ids:
+            answer(["stop", *ids])
+    except DekuperError as error:
+        if error.code != "NOT_FOUND":
+            raise
+        if middle := len(ids) // 2:
+            _stop(ids[:middle])
+            _stop(ids[middle:])
+
+
 def _on_cancel(number: int, frame: FrameType | None) -> None:
     ids = _attached_ids.copy()
     _attached_ids.clear()
     try:
-        if ids:
-            answer(["stop", *ids])
+        _stop(ids)
     except DekuperError as error:
         warnings.warn(f"The runs of this cancelled job may still be billed: {error}", stacklevel=1)
     previous = _previous_handlers[number]

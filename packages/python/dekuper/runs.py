@@ -9,7 +9,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Union
+from typing import Literal, Union
 
 from dekuper.command import DekuperError, Json, answer, events
 
@@ -66,6 +66,11 @@ class Run:
         workers: list[Json] = answer(["stacks", self.id])["workers"]
         return workers
 
+    def stats(self) -> list[Json]:
+        """Returns what each worker of a running task uses: processors, memory, disk and GPUs."""
+        workers: list[Json] = answer(["stats", self.id])["workers"]
+        return workers
+
     def follow(self) -> Iterator[LogPiece]:
         """Yields the run's log from the beginning, and keeps following it until the task's command exits."""
         for event in events(["logs", self.id, "--follow"]):
@@ -100,9 +105,9 @@ class Run:
         """Extends the run by a duration such as `4h`, even if that exceeds its budget."""
         return answer(["extend", self.id, by])
 
-    def move(self, to: str | None = None) -> Json:
-        """Moves the run to the provider `to`, or by default to the best other provider."""
-        return answer(["move", self.id, *_to_flags(to=to)])
+    def move(self, to: str | None = None, *, leave: str | None = None, trust: Literal["anyone"] | None = None) -> Json:
+        """Moves the run to the provider `to`, or by default to the best other. Of several, it moves from `leave`."""
+        return answer(["move", self.id, *_to_flags(to=to, trust=trust, **{"from": leave})])
 
     def stop(self, *, now: bool = False) -> Json:
         """Stops the run. With `now`, billing ends immediately, and the latest output is lost."""
@@ -118,13 +123,13 @@ class Run:
         result = _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
         return _checked(self.name, result) if check else result
 
-    def fetch_checkpoint(self, to: Path | None = None) -> Json:
-        """Downloads the run's newest checkpoint, even while it is running.
+    def fetch_checkpoint(self, to: Path | None = None, *, previous: bool = False) -> Json:
+        """Downloads the run's newest checkpoint, or the `previous` one, even while it is running.
 
         The returned `path` is the folder that contains the files. `older` is set if they are from an earlier copy,
         because the provider has deleted the last checkpoint or does not answer.
         """
-        fetched = _fetch_and_warn(["fetch", self.id, "--checkpoint", *_to_flags(to=to)])
+        fetched = _fetch_and_warn(["fetch", self.id, "--previous" if previous else "--checkpoint", *_to_flags(to=to)])
         if "older" in fetched:
             warnings.warn(f"{self.name}: This is an earlier copy, and may not be the last checkpoint.", stacklevel=2)
         return fetched

@@ -1,13 +1,23 @@
-"""Uses a model that `dekuper tune` has trained."""
+"""Fine-tunes a model without code, and uses it."""
 
 from __future__ import annotations
 
 import os
-from typing import Literal
+from typing import Any, Literal
 
-from dekuper.cancellation import stop_if_cancelled
-from dekuper.command import answer
-from dekuper.runs import Path, Run, _run_of, _to_flags, _warn
+from dekuper.launching import launch, name_of, without
+from dekuper.runs import Path, Run, _warn
+
+
+def tune(data: Path, **options: Any) -> Run:
+    """Submits a run that fine-tunes a model on a file or a folder of images.
+
+    The options are the flags of `dekuper tune`, such as `label="Team"` or `learning_rate=1e-4`, and those of `run`.
+    The run's `fetch` returns `model`, which has the scores and the model's path.
+    """
+    started, submitted = launch("tune", ["--", os.fspath(data)], options)
+    _warn(submitted["data"]["warnings"])
+    return started
 
 
 def predict(
@@ -30,20 +40,22 @@ def predict(
     budget: float | str | None = None,
     to: Path | None = None,
     wait: bool = False,
+    **options: Any,
 ) -> Run:
     """Submits a run that labels or answers each row of `file` with the model of the run `tuned`.
 
     The keyword arguments correspond to the flags of `dekuper predict`. The run's `fetch` returns `predictions`, which
     has the counts, any scores and the paths of both files.
     """
-    flags = _to_flags(text=text, prompt=prompt, messages=messages, label=label)
-    flags += _to_flags(sheet=sheet, encoding=encoding, format=format, skip_bad_rows=skip_bad_rows)
-    flags += _to_flags(runners_up=runners_up, system_message=system_message, max_tokens=max_tokens)
-    flags += _to_flags(name=name, gpu=gpu, budget=budget, to=to, wait=wait)
-    model = tuned.id if isinstance(tuned, Run) else tuned
-    stop_if_cancelled()
-    submitted = answer(["predict", "--detach", *flags, "--", model, os.fspath(file)], {"DEKUPER_CALLER_ATTACHED": "1"})
-    started = _run_of(submitted)
-    stop_if_cancelled([started])
+    options.update(without(locals(), "tuned", "file", "options"))
+    started, submitted = launch("predict", ["--", name_of(tuned), os.fspath(file)], options)
     _warn(submitted["data"]["warnings"])
     return started
+
+
+def export(tuned: str | Run, **options: Any) -> Run:
+    """Submits a run that turns the model of the run `tuned` into merged weights or a GGUF file.
+
+    The options are the flags of `dekuper export`, such as `format="gguf"`. The run's `fetch` returns `export`.
+    """
+    return launch("export", ["--", name_of(tuned)], options)[0]
