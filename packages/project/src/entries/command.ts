@@ -4,6 +4,7 @@ export {
   INSTALLER,
   installerArgumentsIn,
   withoutInstaller,
+  withPrelude,
   withRebuild,
 } from "../command/installer.ts";
 export { interpreterPrefixFor, scriptCommand } from "../command/interpreter.ts";
