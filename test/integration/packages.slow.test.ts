@@ -40,9 +40,9 @@ const OTHER_TORCH = `mkdir wheels && python3 -c 'import zipfile
 with zipfile.ZipFile("wheels/torch-99-py3-none-any.whl", "w") as wheel:
     for name, text in dict(METADATA="Metadata-Version: 2.1\\nName: torch\\nVersion: 99", WHEEL="Wheel-Version: 1.0\\nRoot-Is-Purelib: true", RECORD="").items():
         wheel.writestr("torch-99.dist-info/" + name, text)'`;
-/** Adds its companions, and a library that pins it. Like a real one, this torch needs an older sympy than the image's. */
+/** Adds its companions, and a library that pins it. */
 const TORCH_FAMILY = `mkdir wheels && python3 -c 'import zipfile
-needs = dict(torch=["nvidia-cudnn-cu12==99", "sympy==1.12"], torchvision=["torch==99"], nvidia_cudnn_cu12=[], pinner=["torch==99"])
+needs = dict(torch=["nvidia-cudnn-cu12==99"], torchvision=["torch==99"], nvidia_cudnn_cu12=[], pinner=["torch==99"])
 for name, lines in needs.items():
     with zipfile.ZipFile(f"wheels/{name}-99-py3-none-any.whl", "w") as wheel:
         metadata = f"Metadata-Version: 2.1\\nName: {name}\\nVersion: 99" + "".join(f"\\nRequires-Dist: {line}" for line in lines)
@@ -51,9 +51,9 @@ for name, lines in needs.items():
 const ON_IMAGE_TORCH = {
   requested: { imageTorch: true },
   command: "python train.py && ! pip show -q nvidia-cudnn-cu12",
-  log: [WITH_IMAGE, /^vision 0\.\d+.* sympy 1\.13/m],
+  log: [WITH_IMAGE, /^vision 0\.\d+/m],
 };
-const WITH_VISION = `${TRAIN}print("vision", version("torchvision"), "sympy", version("sympy"))\n`;
+const WITH_VISION = `${TRAIN}print("vision", version("torchvision"))\n`;
 const UV_LOCK = "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv lock";
 const ALONE = `${TRAIN}import importlib.util\nprint("vision", importlib.util.find_spec("torchvision"))\n`;
 
@@ -104,7 +104,7 @@ const CASES: Readonly<Record<string, Case>> = {
     files: {
       "train.py": WITH_VISION,
       "requirements.txt":
-        "-f wheels\n-c pins.txt\ntorch==2.4.0\ntorchvision==0.19.0\nnvidia-cudnn-cu12==99\nsympy==1.12\npinner==99\nwebcolors\n",
+        "-f wheels\n-c pins.txt\ntorch==2.4.0\ntorchvision==0.19.0\nnvidia-cudnn-cu12==99\npinner==99\nwebcolors\n",
       "pins.txt": "torch<2.5\n",
     },
     before: TORCH_FAMILY,
@@ -126,11 +126,15 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     before: `${TORCH_FAMILY} && ${UV_LOCK} && echo 3.11 >.python-version`,
   },
-  "--image-torch for poetry.lock": {
+  "--image-torch for poetry.lock, with a NumPy that is too old": {
     ...ON_IMAGE_TORCH,
+    requested: { imageTorch: true, with: ["numpy>=2"] },
     files: {
       "train.py": WITH_VISION,
-      "pyproject.toml": POETRY.replace("[build", 'torch = "2.4.0"\ntorchvision = "0.19.0"\n[build'),
+      "pyproject.toml": POETRY.replace(
+        "[build",
+        'torch = "2.4.0"\ntorchvision = "0.19.0"\nnumpy = "1.26.4"\n[build',
+      ),
     },
     before: "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv tool run poetry lock",
   },

@@ -57,6 +57,11 @@ def conflicts_with(failure: CommandError, constraint: str) -> bool:
     return is_uv_conflict or "(constraint) torch" in failure.unwrapped_output
 
 
+def is_torch_conflict(failure: CommandError) -> bool:
+    """Returns whether a resolution has failed over a version of torch, or over something that torch needs."""
+    return bool(search_output(failure, r"(?:No solution found|conflict is caused by).*\btorch\b"))
+
+
 def blamed_requirement(failure: CommandError, constraint: str) -> str:
     """Returns the first pin that a failure's explanation names, apart from our `constraint` on torch."""
     start = r"Because|Cannot install|user requested|the requirement|Failed to (?:download and )?build"

@@ -77,12 +77,11 @@ class Installer:
             try:
                 return self.run_install_command(uv, requirements, flags)
             except CommandError as failure:
-                if self.torch_constraint and diagnosis.conflicts_with(failure, self.torch_constraint):
-                    fitted = self.fit_to_image_torch(failure, requirements)
-                    if fitted == requirements:
-                        raise TorchConflict(failure.output) from None
+                if self.frees_torch and (fitted := self.fit_to_image_torch(failure, requirements)) != requirements:
                     requirements = fitted
                     continue
+                if self.torch_constraint and diagnosis.conflicts_with(failure, self.torch_constraint):
+                    raise TorchConflict(failure.output) from None
                 module = diagnosis.module_missing_in_build(failure)
                 replaceable = image_packages().keys() - self.retained if self.environment.shares_image else set()
                 unavailable = diagnosis.package_missing_from_index(failure) or requirement_name(
@@ -113,15 +112,15 @@ class Installer:
                     raise
 
     def fit_to_image_torch(self, failure: CommandError, requirements: Requirements) -> Requirements:
-        """Gives up the next pins that conflict with the image's torch, if the user has chosen that one.
+        """Gives up the next pins that conflict with the image's torch, if there are any.
 
         A frozen list also pins what its own torch needed, such as sympy, so those go first. Overriding the pins of
         other packages comes last, because the resolver then no longer seeks releases that match the image's torch.
         """
-        if not self.frees_torch:
+        if not diagnosis.is_torch_conflict(failure):
             return requirements
         named = set(map(normalize_name, re.findall(r"[\w.-]+(?=[<>=!~])", failure.unwrapped_output)))
-        blamed = named & image_torch.torch_dependencies()
+        blamed = named & image_torch.torch_dependencies() - {"torch"}
 
         def freed(lines: list[str]) -> list[str]:
             return [image_torch.without_version(line) if requirement_name(line) in blamed else line for line in lines]

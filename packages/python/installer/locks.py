@@ -13,6 +13,7 @@ from urllib.parse import unquote
 import diagnosis
 from image_torch import TORCH_LIBRARY, is_companion, package_of, without_torch_pins
 from installs import Installer
+from overrides import Overrides
 from process import CommandError, read_text, run
 from project import Project, parse_toml
 from requirements import Requirements, normalize_name, requirement_extras, requirement_name
@@ -48,7 +49,8 @@ def install_from_lockfile(options: Namespace, installer: Installer, project: Pro
             lines = run(*export, f"--python={environment.python}", cwd=project.folder, env=env).splitlines()
             replaced = [line for line in lines if is_companion(package_of(line))]
             packages = parse_toml(read_text(lock)).get("package", [])
-        skipped += map(package_of, replaced)
+        # The locked version of an overridden package may not even install.
+        skipped += [*map(package_of, replaced), *Overrides(options).pins]
         command += [*selection, *(f"--no-install-package={name}" for name in skipped)]
         run_uv_sync(command, installer, project, env)
         install_unlocked_torch(installer, replaced, packages)
@@ -74,16 +76,18 @@ def install_with_poetry(options: Namespace, installer: Installer, project: Proje
     packages = parse_toml(read_text(project.folder / "poetry.lock")).get("package", [])
     installer.environment.locked = [normalize_name(package["name"]) for package in packages]
     command = ["poetry", "install", "--no-interaction", "--no-root", *(f"--extras={extra}" for extra in options.extra)]
+    overrides = Overrides(options)
     # Poetry would reuse a wheel that it has built under other conditions.
     with tempfile.TemporaryDirectory() as cache:
         env = {**env, "POETRY_CACHE_DIR": cache}
 
         def install() -> None:
-            planned = run(*command, "--dry-run", cwd=project.folder, env=env) if options.frees_torch else ""
-            stubs = stubs_for_torch(planned)
+            is_changed = overrides.frees_torch or overrides.pins
+            planned = run(*command, "--dry-run", cwd=project.folder, env=env) if is_changed else ""
+            stubs = stubs_for_overridden(planned, overrides)
             with installer.environment.stub_packages(stubs):
                 run(*command, cwd=project.folder, env=env)
-            install_unlocked_torch(installer, [name for name, _ in stubs], packages)
+            install_unlocked_torch(installer, [name for name, _ in stubs if name not in overrides.pins], packages)
 
         try:
             install()
@@ -101,13 +105,13 @@ def install_with_poetry(options: Namespace, installer: Installer, project: Proje
             environment.built.append(name)
 
 
-def stubs_for_torch(dry_run: str) -> dict[tuple[str, str], dict[str, str]]:
-    """Poetry cannot leave a package out, so this describes those of torch that it plans as if they were installed."""
+def stubs_for_overridden(dry_run: str, overrides: Overrides) -> dict[tuple[str, str], dict[str, str]]:
+    """Poetry cannot leave a package out, so this describes the overridden ones in its plan as if they were installed."""
     steps = re.findall(r"(?m)^ *- (?:Install|Updat|Downgrad)ing (\S+) \((?:.* -> )?(\S+)(?: (\S+))?\)$", dry_run)
     return {
         (name, version): {"direct_url.json": json.dumps({"url": url, "archive_info": {}})} if url else {}
         for name, version, path in steps
-        if is_companion(name)
+        if name in overrides.pins or (overrides.frees_torch and is_companion(name))
         for url in [Path(path).as_uri() if path.startswith("/") else path]
     }
 

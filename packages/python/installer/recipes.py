@@ -83,7 +83,7 @@ def build_on_image_torch(options: Namespace, installer: Installer, is_update: bo
     try:
         recipe_for(options, is_update)(options, installer)
     except CommandError as failure:
-        advice = f"--image-torch keeps {kept}. If a pin does not fit them, override it with --with."
+        advice = f"--image-torch keeps {kept}. Override a pin that does not fit them, as in --with 'numpy>=2'."
         raise CommandError(f"{failure.output.rstrip()}\n{advice}") from None
     image_torch.require_image_torch(installer.environment)
 

@@ -85,7 +85,6 @@ describe("the installer", { skip: unless("pip") }, () => {
         "-c pins.txt\ntorch==2.4.0 --hash=sha256:00\nnvidia-cudnn-cu12==9.1\nhttps://a.invalid/triton-3.0-py3-none-any.whl\n",
       "pins.txt": "torch<2.5",
     });
-    assert.doesNotMatch(run(SETUP), /^Installed/m);
     const offline = { env: { PIP_NO_INDEX: "1" } };
     for (const option of ["--image-torch", "--with torch"])
       assert.match(run(SETUP.replace("\n", ` ${option}\n`), offline), /^Installed 0 packages/m, option);
@@ -93,6 +92,20 @@ describe("the installer", { skip: unless("pip") }, () => {
       run("echo missing==1 >>requirements.txt\ndekuper-install -r requirements.txt --no-index --image-torch"),
       /missing==1\n--image-torch keeps the image's torch 2\.14/,
     );
+  });
+
+  it("gives up a frozen pin on what the image's torch needs", () => {
+    const run = aProject({
+      "requirements.txt": "-f .\ntorch==2.4.0\nsympy==1.12\n",
+      "site-packages/sympy-1.14.dist-info/METADATA": metadata("sympy", "1.14"),
+      "wheel/sympy-1.12.dist-info/METADATA": metadata("sympy", "1.12"),
+      "wheel/sympy-1.12.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+      "wheel/sympy-1.12.dist-info/RECORD": "",
+    });
+    const log = run(`python3 -m zipfile -c sympy-1.12-py3-none-any.whl wheel/*
+echo 'Requires-Dist: sympy>=1.13' | tee -a site-packages/torch-*/METADATA
+dekuper-install -r requirements.txt --no-index --image-torch`);
+    assert.match(log, /^The image's torch needs another version of sympy\.\nInstalled 0 packages/m);
   });
 
   it("ends with one line if it is interrupted", () => {
