@@ -32,6 +32,7 @@ async function readTrials(
   context: CommandContext,
   group: RunGroup,
   wanted: readonly string[] | undefined,
+  hasAllResults = false,
 ): Promise<ShownTrial[]> {
   const dekuper = await context.dekuper();
   // A line that was edited or removed is no part of its list.
@@ -47,7 +48,7 @@ async function readTrials(
       wanted && (isDelivered || leases.length > 0)
         ? await dekuper
             .read(run, context.signal)
-            .metrics(wanted, { isLocalOnly: isDelivered })
+            .metrics(wanted, { isLocalOnly: isDelivered, hasAllResults })
             .then(outlinesOf, () => new Map())
         : new Map();
     const state = trialStateOf(phase, endKind);
@@ -70,11 +71,15 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
   const { token } = session;
   await rememberOutputFiles(context, group.name, csv || context.out.json);
   // Python polls for the trials' states.
-  const needsMetrics = csv || goals.length > 0 || !(isJobList(group.members) || context.env.DEKUPER_POLLING);
+  const needsMetrics = goals.length > 0 || !(isJobList(group.members) || context.env.DEKUPER_POLLING);
   if (needsMetrics) context.progress.step("reading the metrics");
   const wanted = goals.map((goal) => readGoal(goal).metric);
   const trials = await readTrials(context, group, needsMetrics ? wanted : undefined);
   const ranking = rankTrials(trials, goals[0]);
+  // The CSV has all that the trials printed, in the table's order.
+  const exported =
+    csv &&
+    rankTrials(await readTrials(context, group, wanted, true), goals[0] ?? (ranking.metric || undefined));
   const { best } = ranking;
   const unfinished = trials.find(({ endKind }) => endKind !== undefined && endKind !== "succeeded");
   // Advice is optional, and must not hide the table.
@@ -100,7 +105,7 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
       project: trials[0]?.run.local?.origin.project ?? null,
     },
     print: (out) => {
-      if (csv) return void out.streams.stdout.write(trialsCsv(ranking, token));
+      if (exported) return void out.streams.stdout.write(trialsCsv(exported, token));
       printRanking(out, ranking, name, token);
       const dropped = trials.reduce((rest, { cost }) => rest - cost, group.cost);
       const share =
