@@ -5,7 +5,6 @@ import { describeChange, joinFoundCurves, type Training } from "@dekuper/client/
 import type { FoundCurves } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
-import type { MetricCurves } from "../../output/figures.ts";
 import { formatMoney, formatTime, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
@@ -38,18 +37,6 @@ export async function withEarlierCurves(
     );
   }
   return curves;
-}
-
-/** Like `withEarlierCurves`, for curves that are only drawn. */
-export async function withEarlierMetrics(
-  context: CommandContext,
-  session: Session,
-  training: Training,
-  own: MetricCurves,
-  options: Parameters<typeof withEarlierCurves>[4],
-): Promise<MetricCurves> {
-  const drawn = { curves: own, pointsOf: () => async () => undefined };
-  return (await withEarlierCurves(context, session, training, drawn, options)).curves;
 }
 
 export const trainingJson = ({ runs, cost }: Training): object => ({
