@@ -78,20 +78,24 @@ except dekuper.DekuperError as error:
     );
   });
 
-  it("give a task file arguments of any type, plan a sweep, and verify a result", {
+  it("give a task file arguments of any type, plan a sweep, and read, verify and delete a run", {
     skip: unless("python"),
   }, async () => {
-    await market.write("shown.yaml", task("printf >/output/got '%s|' \"$V\""));
+    await market.write(
+      "shown.yaml",
+      task("echo step 1 loss 2.5; echo step 2 loss nan; printf >/output/got '%s|' \"$V\""),
+    );
     const code = `import dekuper, pathlib
-run = dekuper.run("shown.yaml", ["a b", 0.5, [1, "x"], pathlib.Path("p")], env={"V": {"a": None}})
-output = run.fetch()["outputPath"]
-print(open(f"{output}/got").read())
+args = ["a b", 0.5, [1, "x"], pathlib.Path("p")]
+run = dekuper.run("shown.yaml", args, env={"V": {"a": None}}, stop_on_exit=True)
+print(open(run.fetch_files("g*", to="picked")["path"] + "/got").read(), run.curves())
 values = {"model.head": [{"sizes": [1, 2], "act": "a b"}, None]}
 print(*(trial["model.head"] for trial in dekuper.plan("shown.yaml", ["seed=1"], values=values)["trials"]))
-print(dekuper.verify(output)["isVerified"], dekuper.gpus(), dekuper.list_runs()[0]["name"])`;
+print(dekuper.verify(run.fetch()["outputPath"])["isVerified"], dekuper.gpus(), dekuper.list_runs()[0]["name"])
+print(run.delete()["deleted"][0]["name"])`;
     assert.equal(
       await python(code),
-      '{"a":null}|a b|0.5|[1,"x"]|p|\n{sizes:[1,2],act:"a b"} null\nTrue [] shown\n',
+      `{"a":null}|a b|0.5|[1,"x"]|p| {'loss': {1.0: 2.5, 2.0: nan}}\n{sizes:[1,2],act:"a b"} null\nTrue [] shown\nshown\n`,
     );
   });
 
@@ -123,9 +127,9 @@ next(piece for piece in run.follow() if "0.75" in piece.text)
 try:
     run.wait(timeout=1)
 except dekuper.DekuperError as error:
-    print(error.code, dekuper.find("trial-7").show()["phase"], run.metrics(), run.metrics("acc"))
+    print(error.code, dekuper.find("trial-7").show()["phase"], run.metrics(), run.metrics("acc"), len(run.stats()))
 run.stop(now=True)`;
-    assert.equal(await python(code), "TIMED_OUT running {'loss': nan} {'acc': 0.75}\n");
+    assert.equal(await python(code), "TIMED_OUT running {'loss': nan} {'acc': 0.75} 1\n");
   });
 
   it("stop a run from Python, and get errors with their codes", { skip: unless("python") }, async () => {

@@ -17,16 +17,18 @@ const COUNTERPARTS: Readonly<Record<string, readonly string[]>> = {
   tune: ["tune"],
   predict: ["predict"],
   export: ["export"],
+  repeat: ["repeat"],
   gpus: ["gpus"],
   list: ["list_runs"],
-  show: ["Run.show", "Group.show"],
+  show: ["Run.show", "Group.show", "compare"],
   logs: ["Run.follow"],
   stats: ["Run.stats"],
   stacks: ["Run.stacks"],
   attach: ["Run.wait", "Group.wait"],
-  fetch: ["Run.fetch", "Run.fetch_checkpoint"],
+  fetch: ["Run.fetch", "Run.fetch_files", "Run.fetch_checkpoint"],
   verify: ["verify"],
   stop: ["Run.stop", "Group.stop"],
+  delete: ["Run.delete", "Group.delete"],
   extend: ["Run.extend", "Group.extend"],
   move: ["Run.move", "Group.move"],
   "copies list": ["copies"],
@@ -44,6 +46,7 @@ const RENAMED: Readonly<Record<string, string>> = {
   "run --dry-run": "plan",
   "fetch --checkpoint": "Run.fetch_checkpoint",
   "fetch --earlier": "Run.fetch_earlier",
+  "show --csv": "Run.curves",
   "attach --metric": "Group.show",
   "move --from": "leave",
 };
@@ -68,15 +71,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   "It sets up a market or a node, and launches no run.": ["market", "node", "start", "up", "down", "demo"],
   "Dekuper's own processes call it.": ["ssh-proxy", "supervise", "control"],
   "It only narrows or formats what is printed, and Python gets all of it as data.": [
-    ...[
-      "status",
-      "run --quiet",
-      "attach --quiet",
-      "list --all",
-      "show --csv",
-      "logs --follow",
-      "logs --tail",
-    ],
+    ...["status", "run --quiet", "attach --quiet", "list --all", "logs --follow", "logs --tail"],
     ...["logs --worker", "stats --worker", "stacks --worker", "stacks --all"],
   ],
   "It is for repairs and reports by hand.": [
@@ -87,8 +82,21 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "plan --save",
     "plan --commands",
   ],
+  "Its function returns one run, but with this flag the command launches none, or several.": [
+    ...[
+      "tune --check",
+      "tune --eject",
+      "tune --sweep",
+      "tune --dry-run",
+      "predict --dry-run",
+      "export --dry-run",
+    ],
+  ],
   "Waiting replaces a lost supervisor by itself.": ["attach --detach"],
 };
+
+/** A function that takes any option refuses these. */
+const REFUSED_OPTIONS = ["--check", "--eject", "--dry-run", "--sweep"];
 
 const PRINT_SIGNATURES = `import dekuper, inspect, json
 public = {name: getattr(dekuper, name) for name in dekuper.__all__}
@@ -123,7 +131,9 @@ describe("the Python package", { skip: unless("python") }, () => {
           name === undefined
             ? known.includes(long.slice(2).replaceAll("-", "_"))
             : known.includes(name) || name in signatures;
-        return isThere || known.includes("**options") ? [] : `${path} ${long}`;
+        return isThere || (known.includes("**options") && !REFUSED_OPTIONS.includes(long))
+          ? []
+          : `${path} ${long}`;
       });
     };
     assert.deepEqual(lackingIn(program(), "").sort(), excused.sort());
@@ -144,6 +154,11 @@ print(open(${JSON.stringify(`${fake}.log`)}).read(), end="")`;
     const lines = python(code, { DEKUPER_COMMAND: `sh ${fake}` })
       .trimEnd()
       .split("\n");
+    for (const flag of REFUSED_OPTIONS) {
+      const option = flag.slice(2).replace("-", "_");
+      const refused = `import dekuper\ntry: dekuper.tune("a.csv", ${option}=True)\nexcept dekuper.DekuperError as error: print(error.code)`;
+      assert.equal(python(refused, { DEKUPER_COMMAND: "false" }), "USAGE\n");
+    }
     assert.deepEqual(lines.slice(4), [
       "--events --yes tune --detach --learning-rate=0.1 --merge-labels --with=a --with=b --new -- a.csv",
       "--events --yes export --detach --format=gguf -- 0x2",

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal
 
 from dekuper.command import DekuperError, Json, answer
-from dekuper.launching import attach, launch, submit, task_flags, task_variables, without
+from dekuper.launching import attach, launch, name_of, submit, task_flags, task_variables, without
 from dekuper.runs import Group, LogPiece, Run, _run_of, _to_flags
 from dekuper.runs import Path as Path
 from dekuper.runs import Words as Words
@@ -24,6 +24,7 @@ __all__ = [
     "Run",
     "clear_copies",
     "commit",
+    "compare",
     "copies",
     "export",
     "find",
@@ -32,6 +33,7 @@ __all__ = [
     "list_runs",
     "plan",
     "predict",
+    "repeat",
     "run",
     "run_commands",
     "sweep",
@@ -258,6 +260,22 @@ def run_commands(commands: Iterable[str | Sequence[str]], file: Path | None = No
     return sweep(file or "", {}, _commands="\n".join(line.strip() for line in lines) + "\n", **options)
 
 
+def repeat(earlier: Run | Path, **options: Any) -> Run:
+    """Launches a run again, with the code, variables and package versions that it had.
+
+    `earlier` is a run, its name or its result folder. The options are those of `run` that `dekuper repeat` has, and
+    `files`.
+    """
+    named = earlier.id if isinstance(earlier, Run) else os.fspath(earlier)
+    return launch("repeat", ["--", named], options)[0]
+
+
+def compare(one: str | Run, other: str | Run, *metrics: str) -> Json:
+    """Returns the `differences` between two runs, and their `metrics`, each with both `values`."""
+    compared: Json = answer(["show", *_to_flags(metric=metrics), "--", name_of(one), name_of(other)])
+    return compared
+
+
 def find(name: str) -> Run:
     """Returns the run with this name or id."""
     status = answer(["show", "--", name])
@@ -275,9 +293,9 @@ def find_group(name: str) -> Group:
     return Group(name)
 
 
-def list_runs() -> list[Json]:
-    """Describes all your runs, newest first. `find` turns an entry's `id` into a handle."""
-    listed: list[Json] = answer(["list"])
+def list_runs(*, project: Path | None = None, name: str | None = None) -> list[Json]:
+    """Describes your runs, newest first. In `name`, `*` matches anything. `find` turns an entry's `id` into a handle."""
+    listed: list[Json] = answer(["list", *_to_flags(project=project, name=name)])
     return listed
 
 

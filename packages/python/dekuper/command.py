@@ -8,7 +8,7 @@ import shlex
 import subprocess
 import tempfile
 from collections.abc import Generator, Mapping, Sequence
-from typing import Any, Dict
+from typing import IO, Any, Dict
 
 Json = Dict[str, Any]
 
@@ -24,28 +24,49 @@ class DekuperError(Exception):
         super().__init__(f"{error['message']} {self.hint}".strip())
 
 
-def events(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "") -> Generator[Json, None, None]:
+def _start(
+    words: Sequence[str], env: Mapping[str, str] | None, stdin: IO[bytes] | int, stderr: IO[str]
+) -> subprocess.Popen[str]:
+    program = shlex.split(os.environ.get("DEKUPER_COMMAND", "dekuper"))
+    variables = {**os.environ, "DEKUPER_CALLER": "python", **(env or {})}
+    try:
+        return subprocess.Popen(
+            [*program, *words], stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=variables, encoding="utf-8"
+        )
+    except FileNotFoundError as cause:
+        message = f"There is no command {program[0]}."
+        hint = "Install it, or name it in DEKUPER_COMMAND."
+        raise DekuperError({"code": "PART_MISSING", "message": message, "hint": hint}) from cause
+
+
+def _no_answer(stderr_file: IO[str]) -> DekuperError:
+    stderr_file.seek(0)
+    message = f"The command ended without an answer: {stderr_file.read()[-2000:]}"
+    return DekuperError({"code": "INTERNAL", "message": message})
+
+
+def printed_lines(words: Sequence[str]) -> Generator[str, None, None]:
+    """Runs a command whose output has no JSON form, and yields its lines."""
+    with tempfile.TemporaryFile("w+", errors="replace") as stderr_file:
+        with _start(words, None, subprocess.DEVNULL, stderr_file) as process:
+            yield from process.stdout or ()
+        if process.returncode != 0:
+            raise _no_answer(stderr_file)
+
+
+def events(
+    words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "", confirms: bool = True
+) -> Generator[Json, None, None]:
     """Runs `dekuper` with the arguments `words` and yields its events, the last of which is the result.
 
-    Closing the generator early terminates the command, but does not stop any run.
+    Closing the generator early terminates the command, but does not stop any run. Unless the caller `confirms`, a
+    command that would ask a question fails.
     """
-    program = shlex.split(os.environ.get("DEKUPER_COMMAND", "dekuper"))
     with tempfile.TemporaryFile("w+", errors="replace") as stderr_file, tempfile.TemporaryFile() as stdin_file:
         stdin_file.write(stdin.encode())
         stdin_file.seek(0)
-        try:
-            process = subprocess.Popen(
-                [*program, "--events", "--yes", *words],
-                stdin=stdin_file if stdin else subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=stderr_file,
-                env={**os.environ, "DEKUPER_CALLER": "python", **(env or {})},
-                encoding="utf-8",
-            )
-        except FileNotFoundError as cause:
-            message = f"There is no command {program[0]}."
-            hint = "Install it, or name it in DEKUPER_COMMAND."
-            raise DekuperError({"code": "PART_MISSING", "message": message, "hint": hint}) from cause
+        flags = ["--events", "--yes"] if confirms else ["--events"]
+        process = _start([*flags, *words], env, stdin_file if stdin else subprocess.DEVNULL, stderr_file)
         has_answer = False
         with process:
             try:
@@ -59,12 +80,10 @@ def events(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: st
                 if not has_answer:
                     process.terminate()
         if not has_answer:
-            stderr_file.seek(0)
-            message = f"The command ended without an answer: {stderr_file.read()[-2000:]}"
-            raise DekuperError({"code": "INTERNAL", "message": message})
+            raise _no_answer(stderr_file)
 
 
-def answer(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "") -> Any:
+def answer(words: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "", confirms: bool = True) -> Any:
     """Runs `dekuper` with the arguments `words`, and returns the result that it would print with --json."""
-    *_, last = events(words, env, stdin)
+    *_, last = events(words, env, stdin, confirms)
     return last["answer"]

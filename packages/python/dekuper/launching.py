@@ -12,6 +12,8 @@ from dekuper.runs import Group, Run, _Deadline, _run_of, _to_flags, _warn
 from dekuper.sweep_values import text_of
 
 _PHASES_BEFORE_LAUNCH = ("waiting", "hiring")
+# With these, the command launches no run, or several.
+_NOT_FOR_ONE_RUN = ("check", "eject", "dry_run", "sweep")
 _FLAG_NAMES = {"with_packages": "with", "extras": "extra"}
 
 
@@ -69,6 +71,9 @@ def attach(submitted: Sequence[Json], options: Mapping[str, Any]) -> list[Run]:
 
 def launch(command: str, words: Sequence[str], options: Mapping[str, Any]) -> tuple[Run, Json]:
     """Submits a single run, and returns it with the command's answer. Unless it is detached, it has then started."""
+    for name in filter(options.get, _NOT_FOR_ONE_RUN):
+        message = f"`{command}` returns one run, so it does not take `{name}`."
+        raise DekuperError({"code": "USAGE", "message": message, "hint": "Use the command for that."})
     submitted = submit(command, words, options, is_single=True)
     [started] = attach([submitted], options)
     if options.get("detach") or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:

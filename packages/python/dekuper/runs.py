@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import math
 import os
@@ -11,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal, Union
 
-from dekuper.command import DekuperError, Json, answer, events
+from dekuper.command import DekuperError, Json, answer, events, printed_lines
 
 # These aliases use `Union` because pods import this package with their image's Python, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]
@@ -60,6 +61,19 @@ class Run:
         for name, points in [*status["figures"].items(), *status["nonFiniteFigures"].items()]:
             last[name] = max(points[-1], last.get(name, points[-1]), key=lambda point: point["step"])
         return {name: float(point["value"]) for name, point in last.items()}
+
+    def curves(self, *names: str) -> dict[str, dict[float, float]]:
+        """Returns the value at every step for the same metrics as `metrics`, whereas `show` thins a long curve."""
+        if not self.metrics(*names):
+            return {}
+        rows = csv.reader(printed_lines(["show", self.id, "--csv", *_to_flags(metric=names)]))
+        columns = next(rows, [])[1:]
+        curves: dict[str, dict[float, float]] = {name: {} for name in columns}
+        for step, *cells in rows:
+            for name, cell in zip(columns, cells):
+                if cell:
+                    curves[name][float(step)] = float(cell)
+        return curves
 
     def stacks(self) -> list[Json]:
         """Returns the `stacks` of each worker's Python threads, without disturbing them. Those of ranks have a `place`."""
@@ -123,6 +137,16 @@ class Run:
         result = _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
         return _checked(self.name, result) if check else result
 
+    def fetch_files(self, *paths: str, to: Path | None = None, checkpoint: bool = False) -> Json:
+        """Waits for the run to end, and downloads only these files, folders or patterns of its output.
+
+        With `checkpoint`, it takes them from the newest checkpoint, and does not wait. The returned `path` is the folder
+        that contains the `files`.
+        """
+        if not checkpoint:
+            self.wait(check=False)
+        return _fetch_and_warn(["fetch", *_to_flags(to=to, checkpoint=checkpoint), "--", self.id, *(paths or ["."])])
+
     def fetch_checkpoint(self, to: Path | None = None, *, previous: bool = False) -> Json:
         """Downloads the run's newest checkpoint, or the `previous` one, even while it is running.
 
@@ -140,6 +164,14 @@ class Run:
         This also works while it is running. The returned `path` is the folder that contains the files.
         """
         return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
+
+    def delete(self, *, force: bool = False) -> Json:
+        """Deletes the run's data at its providers and on this machine. Result folders stay.
+
+        Without `force`, it raises `DekuperError` if a checkpoint or an unfetched result would be lost. It warns of the
+        providers that have not confirmed, and returns them as `pending`.
+        """
+        return _delete(self._ids(), force)
 
     def _ids(self) -> list[str]:
         return [self.id]
@@ -300,6 +332,15 @@ class Group:
             raise _run_failed(self.name, _describe_failures(failures), fetched)
         return fetched
 
+    def fetch_files(self, *paths: str, to: Path | None = None) -> Json:
+        """Waits for all trials, and downloads only these paths of their outputs. `to` gets a folder for each."""
+        self.wait(check=False)
+        return answer(["fetch", *_to_flags(to=to), "--", self.name, *(paths or ["."])])
+
+    def delete(self, *, force: bool = False) -> Json:
+        """Deletes all trials, as `Run.delete` does."""
+        return _delete([self.name], force)
+
     def _states(self) -> list[Json]:
         trials: list[Json] = answer(["show", "--", self.name], {"DEKUPER_POLLING": "1"})["trials"]
         return trials
@@ -313,6 +354,12 @@ class _Trial(Run):
 
     def _ids(self) -> list[str]:
         return [self._sweep]
+
+
+def _delete(names: Sequence[str], force: bool) -> Json:
+    deleted: Json = answer(["delete", "--", *names], confirms=force)
+    _warn(f"{one['provider']} has not confirmed a deletion: {one['reason']}" for one in deleted["pending"])
+    return deleted
 
 
 def _describe_failures(names: Sequence[str], most: int = 10) -> str:
