@@ -1,5 +1,5 @@
 /** What a driver reports about a lease. */
-import type { LeaseRef, WorkerIncident } from "@dekuper/protocol";
+import type { Inventory, LeaseRef, WorkerIncident } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { AgentState } from "./agents/agent-state.ts";
 import type { GpuDevice } from "./gpu-devices.ts";
@@ -43,6 +43,8 @@ export interface WorkerObservation {
   readonly exitCode?: number;
   /** @internal The incidents of that attempt. They belong only in the encrypted result. */
   readonly incidents?: readonly WorkerIncident[];
+  /** @internal What that attempt had installed, which belongs only there too. */
+  readonly inventory?: Inventory;
   /** @internal Set while the command makes no progress. */
   readonly standstill?: WorkerStandstill;
 }

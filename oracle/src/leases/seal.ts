@@ -51,6 +51,8 @@ export async function storeAndSignResult(
       tree: output?.trees[rank] ?? null,
       log: isEvicted ? withEvictionNotice(log, envelope) : log,
       incidents: seen.workers[rank]?.incidents,
+      // All workers have the same image and setup.
+      inventory: rank === 0 ? seen.workers.find(({ inventory }) => inventory)?.inventory : undefined,
     };
   };
   const pin = `${resultPinPrefix(record, record.round?.number)}logs`;

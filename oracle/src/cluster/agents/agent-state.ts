@@ -1,4 +1,10 @@
-import { incidentsSchema, PROTOCOL, rankPlaceSchema, standstillTimesSchema } from "@dekuper/protocol";
+import {
+  incidentsSchema,
+  inventorySchema,
+  PROTOCOL,
+  rankPlaceSchema,
+  standstillTimesSchema,
+} from "@dekuper/protocol";
 import { z } from "zod";
 import { gpuDeviceSchema } from "../gpu-devices.ts";
 
@@ -40,6 +46,8 @@ const agentStateSchema = z.object({
   reason: z.string().optional(),
   /** Set once the command has ended. They are the consumer's private data, so never log them. */
   incidents: incidentsSchema.optional(),
+  /** What the container had installed then, which is private too. */
+  inventory: inventorySchema.optional().catch(undefined),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
   /** True if the command may have started writing a checkpoint since the last snapshot. */

@@ -115,6 +115,7 @@ function observeWorker(worker: Worker, place: number): WorkerObservation {
     exitCode: state?.exitCode,
     standstill: state?.standstill,
     incidents: place < 0 ? undefined : incidentsOf(worker),
+    inventory: state?.inventory,
   });
 }
 

@@ -2,6 +2,7 @@ import {
   type Bundle,
   type Digest,
   filesRoot,
+  type Inventory,
   MAX_PART_BYTES,
   manifestRoot,
   openRoot,
@@ -22,6 +23,7 @@ export interface WorkerResult {
   /** The worker's log, as a stream of bytes. */
   readonly log: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   readonly incidents?: readonly WorkerIncident[] | undefined;
+  readonly inventory?: Inventory | undefined;
 }
 
 /** The encrypted bundle of a run's outputs and logs, stored on the node's disk. */
@@ -52,7 +54,7 @@ export async function storeResultBundle(
   const entries: Bundle["workers"] = [];
   let size = 0;
   for (let rank = 0; rank < workers; rank++) {
-    const { tree, log, incidents = [] } = await resultOf(rank);
+    const { tree, log, incidents = [], inventory } = await resultOf(rank);
     const names: Digest[] = [];
     for await (const plain of splitIntoChunks(log)) {
       const { name, bytes } = await key.seal(plain);
@@ -65,6 +67,7 @@ export async function storeResultBundle(
       ...(tree === null ? {} : { tree: tree.root }),
       ...(names.length === 0 ? {} : { log: names }),
       ...(incidents.length === 0 ? {} : { incidents: [...incidents] }),
+      ...(inventory && { inventory }),
     });
   }
   const { name, bytes } =

@@ -13,6 +13,7 @@ export { describeEnd, describeMove, describeStop, endMessage } from "../model/en
 export { endKindOf, endRuleOf } from "../model/ends.ts";
 export { describeIncidents, type Incident } from "../model/incidents.ts";
 export { describeInheritance } from "../model/inheritance.ts";
+export type { Provenance } from "../model/provenance.ts";
 export { describeRetirementLoss } from "../model/retirement.ts";
 export {
   formatProviderNames,
@@ -45,6 +46,17 @@ export { activeNamesakesOf } from "../run/local-runs.ts";
 export { unmanageableSettingOf } from "../run/managed/manageable.ts";
 export type { IfRunningChoice, Namesake } from "../run/namesakes.ts";
 export { otherProjectOf } from "../run/projects.ts";
+export {
+  type Difference,
+  describeCommit,
+  describeImage,
+  describePackage,
+  describePackageCounts,
+  describeUploads,
+  differencesOf,
+  machineFactsOf,
+  SECRET_VALUE,
+} from "../run/provenance/describe.ts";
 export { belongsToProject } from "../run/saved-work.ts";
 export { isConcealed } from "../run/secrets.ts";
 export { describeExpectedCapacity, describeWait } from "../run/waiting.ts";

@@ -7,7 +7,14 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { currentNetwork, DekuperError, decodeFile, type Network, type TaskFile } from "@dekuper/protocol";
+import {
+  currentNetwork,
+  DekuperError,
+  decodeFile,
+  type Network,
+  shellQuote,
+  type TaskFile,
+} from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
@@ -17,6 +24,7 @@ import { parseNetworkText, walletClientOf } from "../chain/network-client.ts";
 import { readLabFolders } from "../lease/order/lab-folders.ts";
 import { withOfferedRepairHosts } from "../lease/order/repair-hosts.ts";
 import type { SpendingKey } from "../model/keys.ts";
+import type { RepeatableRun } from "../model/provenance.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import { fullAccountOf } from "../run/account-view.ts";
@@ -47,6 +55,10 @@ import { migrateRunFiles } from "./older-formats/migrate-run-files.ts";
 import { derivedNameOf, originHere, originOf } from "./origin.ts";
 import { paymentFolder } from "./payment-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
+import { keepArchive } from "./provenance/archive.ts";
+import type { SourceSearch } from "./provenance/find-sources.ts";
+import { writeRecordFiles } from "./provenance/record-files.ts";
+import type { Repeat, RepeatOptions } from "./provenance/repeat.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { copyKeptResults, inSweepFolder, setAside, sweepFoldersOf } from "./sweep-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
@@ -153,7 +165,8 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
         words: describeTakeover(records[0] as RunRecord),
         ids: records.flatMap(({ id, task }) => (task ? id : [])),
       }));
-  const files = createDiskFiles(folder, store, env);
+  const saveProvenance = (result: string, run: RepeatableRun) => writeRecordFiles(folder, result, run);
+  const files = { ...createDiskFiles(folder, store, env), saveProvenance };
   const host = { clock: systemClock, store, locks, files, here: originHere, onTakeover };
   const dekuper = new NodeDekuper(
     host,
@@ -211,6 +224,8 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   /** The checkpoints, inputs and logs that this machine stores outside result folders, as listed by `dekuper copies`. */
   readonly copies: LocalCopies;
   readonly #env: Env;
+  /** The files of repeats, which their launches upload. */
+  readonly #repeats = new AsyncDisposableStack();
   readonly #unfollow: (() => void) | undefined;
 
   /** @internal */
@@ -295,6 +310,33 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     );
   }
 
+  /**
+   * Launches a run again with the code and the package versions that it had, like `dekuper repeat`. `source` is its name or id,
+   * or its result folder. What cannot be restored is a finding of the kind `not-restored`.
+   */
+  async repeat(
+    source: string,
+    options: RepeatOptions & Omit<TaskOptions, "file" | "resume"> = {},
+  ): Promise<RunHandle> {
+    const { path, file, typed, derivedFrom } = this.#repeats.use(await this.prepareRepeat(source, options));
+    return this.run(path, {
+      ...options,
+      file,
+      derivedFrom,
+      access: { typed, approveWith: `dekuper approve --repeat ${shellQuote(source)}` },
+    });
+  }
+
+  /** @internal */
+  async prepareRepeat(
+    source: string,
+    options: RepeatOptions & Partial<Pick<SourceSearch, "find" | "signal">>,
+  ): Promise<Repeat> {
+    const { find = (text: string) => this.findRunOrGroup(text), signal } = options;
+    const { prepareRepeat } = await import("./provenance/repeat.ts");
+    return prepareRepeat({ account: this.fullAccount, state: this.folder, find, signal }, source, options);
+  }
+
   /** @internal Returns the project in which a task from `folder` would look for `volumes`, given the volumes that exist. */
   async projectOf(
     folder: string,
@@ -316,9 +358,10 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   }
 
   /** @internal */
-  override release(): Promise<void> {
+  override async release(): Promise<void> {
     this.#unfollow?.();
-    return super.release();
+    await super.release();
+    await this.#repeats.disposeAsync();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -374,6 +417,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return {
       origin,
       to: to && resolve(to),
+      archive: (task) => keepArchive(this.folder, task),
       load: async (runs, salt) => {
         const { market, key } = runs;
         const from = {

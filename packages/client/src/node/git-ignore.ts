@@ -1,7 +1,7 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { METADATA_FOLDER, PRIVATE_PREFIX, RECEIPT_PATH } from "../data/sink.ts";
+import { METADATA_FOLDER, PRIVATE_PREFIX, RECEIPT_PATH, RECORD_PREFIX } from "../data/sink.ts";
 import { findGitRoot } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
@@ -15,8 +15,11 @@ const RELEASED_RULES = `# The result of a run of Dekuper. To commit it, delete t
 /logs/
 /earlier-*/
 `;
+/** What releases up to 0.6.0 wrote. */
+const LATER_RULES = `${RELEASED_RULES}/snapshot/\n/${PRIVATE_PREFIX}\n/${RECEIPT_PATH}\n`;
+const EARLIER_RULES: readonly string[] = [RELEASED_RULES, LATER_RULES];
 /** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
-const RULES = `${RELEASED_RULES}/snapshot/\n/${PRIVATE_PREFIX}\n/${RECEIPT_PATH}\n`;
+const RULES = `${LATER_RULES}/${RECORD_PREFIX}\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string): Promise<void> {
@@ -24,14 +27,14 @@ export async function hideFromGit(folder: string): Promise<void> {
   await writeFile(join(folder, GIT_IGNORE), RULES, { flag: "wx" }).catch(() => undefined);
 }
 
-/** Replaces the rules of an earlier release, under which git would offer `private/` for a commit. */
+/** Replaces the rules of an earlier release, under which git would offer `private/` or `record/` for a commit. */
 export async function updateGitIgnore(folder: string): Promise<void> {
   const file = join(folder, GIT_IGNORE);
-  if ((await readFile(file, "utf8").catch(() => "")) === RELEASED_RULES) await writeFile(file, RULES);
+  if (EARLIER_RULES.includes(await readFile(file, "utf8").catch(() => ""))) await writeFile(file, RULES);
 }
 
 export const isHiddenFromGit = async (folder: string): Promise<boolean> =>
-  [RULES, RELEASED_RULES].includes(await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => ""));
+  [RULES, ...EARLIER_RULES].includes(await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => ""));
 
 export async function unhideFromGit(folder: string): Promise<void> {
   if (await isHiddenFromGit(folder)) await rm(join(folder, GIT_IGNORE), { force: true });

@@ -39,10 +39,10 @@ export async function copyInputs(
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const listed: Listing["files"][number][] = [];
   const room: Record<keyof typeof COPY_LIMITS, number> = { ...COPY_LIMITS };
-  for (const { path, mode, mtime, rank, size, onDisk = "" } of files.toSorted(
+  for (const { path, mode, mtime, rank, size, isTemporary, onDisk = "" } of files.toSorted(
     (one, other) => other.mtime - one.mtime,
   )) {
-    const fits = room.files > 0 && size <= room.bytes / 8; // so large files leave room for small ones
+    const fits = isTemporary || (room.files > 0 && size <= room.bytes / 8); // so large files leave room for small ones
     const copy = fits ? join(folder, `${listed.length}`) : onDisk;
     if (fits) {
       await copyFile(onDisk, copy, constants.COPYFILE_FICLONE);

@@ -42,8 +42,8 @@ export interface CopiedResult {
 export const isLog = ({ path }: ResultFile): boolean =>
   /^(earlier-|earlier-\d+\/)?logs?(\/|$)/.test(path.join("/"));
 
-/** Matches the files of a pod's home and temporary folders, including those from before a restart. */
-const PRIVATE_PATH = /^(earlier-\d+\/)?private\//;
+/** Matches the run's record, and the files of a pod's home and temporary folders, including those from before a restart. */
+const PRIVATE_PATH = /^(record|(earlier-\d+\/)?private)\//;
 
 /** Lists the files in a result folder that may be copied elsewhere. Symlinks are skipped, because buckets cannot store them. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {

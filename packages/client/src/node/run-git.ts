@@ -18,18 +18,21 @@ export class GitError extends Error {
 export interface GitOptions {
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** How the output is decoded. Default: UTF-8. */
+  readonly encoding?: BufferEncoding;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Runs git without prompts, and returns its output. Throws `GitError`. */
 export function runGit(
   args: readonly string[],
-  { input = "", env, signal }: GitOptions = {},
+  { input = "", env, encoding = "utf8", signal }: GitOptions = {},
 ): Promise<string> {
   const inherited = Object.entries(process.env).filter(([name]) => !GIT_OVERRIDE_VARIABLES.test(name));
   const options = {
     env: { ...(Object.fromEntries(inherited) as NodeJS.ProcessEnv), GIT_TERMINAL_PROMPT: "0", ...env },
     maxBuffer: Number.POSITIVE_INFINITY,
+    encoding,
     signal,
   };
   return new Promise((resolve, reject) => {

@@ -28,15 +28,24 @@ import { variablesOf } from "../task/env/task-variables.ts";
 import { requireNoRoles, withRole } from "../task/roles.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { type PreparedTask, prepareTask } from "../task/task.ts";
+import { withPinningStep } from "../task/version-pins.ts";
 import { checkAccess } from "./access/check.ts";
 import type { AccessOptions } from "./access/gate.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
 import { chunkCache } from "./chunk-cache.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { expiringLoginWarnings } from "./hub-login.ts";
+import { gitStateOf, readCheckoutStatus } from "./inputs/git-state.ts";
 import { summariseInputs, walkLocalInputs } from "./inputs.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
+import {
+  changedDownloadWarnings,
+  restorationOf,
+  restoredLayoutOf,
+  withRecordedVariables,
+} from "./provenance/restoration.ts";
+import { realFolder } from "./repository.ts";
 import { checkOutputTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 import { pinRemoteInputs } from "./sources/table.ts";
@@ -122,9 +131,12 @@ export async function loadTask(from: {
   const folder = dirname(resolve(path));
   try {
     requireNoRoles(read);
-    const envFiles = await readEnvFiles(read, folder, from.env);
+    const restored = restorationOf(read);
+    const found = await readEnvFiles(read, folder, from.env);
+    const envFiles = restored ? withRecordedVariables(found, read) : found;
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
-    const given = from.inputs && { ...from.inputs, leftOut: [], commits: [], warnings: [] };
+    const files = restored?.inputs ?? from.inputs;
+    const given = files && { ...files, leftOut: [], commits: [], warnings: restored?.warnings ?? [] };
     const sharedFolders = sharedFoldersFor(file, from.lab);
     // The setup creates the links into shared folders, so they need a shell.
     const labOf = (own: TaskFile) =>
@@ -132,7 +144,7 @@ export async function loadTask(from: {
         ? { ...from.lab, folders: sharedFoldersFor(own, from.lab) }
         : undefined;
     const local = given
-      ? { walked: [], sharedLinks: [], finish: async () => given }
+      ? { walked: [], sharedLinks: restored?.layout?.sharedLinks ?? [], finish: async () => given }
       : await walkLocalInputs(file, folder, path, signal, labOf(file));
     const walk = async (seat: TaskFile) =>
       given ? [] : (await walkLocalInputs(seat, folder, path, signal, labOf(seat))).walked;
@@ -148,6 +160,7 @@ export async function loadTask(from: {
       project,
       bucketHost,
       publicOutput,
+      checkout,
     ] = await Promise.all([
       resolveTaskImage(file, network, from.env),
       local.finish(),
@@ -161,19 +174,23 @@ export async function loadTask(from: {
       isShared ? chooseProject({ folder, volumes, known: from.projects, existing }) : undefined,
       file.checkpoints && checkCheckpointBucket(file.checkpoints, from.env, signal),
       copyTo ? checkOutputTarget(copyTo, from.env, signal) : undefined,
+      given ? undefined : readCheckoutStatus(realFolder(folder), signal),
     ]);
     await access.finish(inputs, project);
-    const layout = await readLayout({ file, folder, inputs, env: from.env, network, sharedFolders });
+    const layout = restored
+      ? restoredLayoutOf(restored)
+      : await readLayout({ file, folder, inputs, env: from.env, network, sharedFolders });
     const task = await prepareTask({
       ...from,
       env: access.shell,
       layout,
       sharedLinks: local.sharedLinks,
       existsHere: existsSync,
-      file: read,
+      file: restored?.pins.length ? withPinningStep(read) : read,
+      pins: restored?.pins,
       envFiles,
       image,
-      imageCuda,
+      imageCuda: imageCuda ?? restored?.imageCuda,
       login,
       inputs,
       remoteInputs,
@@ -195,12 +212,24 @@ export async function loadTask(from: {
       ...(await expiringLoginWarnings(task, from.env)),
       ...(inputs.warnings ?? []),
       ...(project?.warnings ?? []),
-      ...(await localWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env })),
+      ...(restored
+        ? changedDownloadWarnings(restored, task.spec)
+        : await localWarnings({ file: read, folder, inputs, spec: task.spec, env: from.env })),
     ];
+    const inputFacts = summariseInputs(inputs);
+    const { projectPaths = [], pythonPath = [], environments = [] } = layout ?? {};
+    const written = {
+      file: read,
+      ...(restored?.origin ?? { ...(checkout && gitStateOf(checkout, inputs)), commits: inputs.commits }),
+      uploads: task.inputs && { files: inputFacts?.files ?? 0, bytes: inputFacts?.bytes ?? 0 },
+      layout: { projectPaths, pythonPath, environments, sharedLinks: local.sharedLinks ?? [] },
+      typed: from.access?.typed,
+    };
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
       ...access.fieldsOf(task, known),
-      inputFacts: summariseInputs(inputs),
+      inputFacts,
+      written,
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,
       ...(publicOutput && { isCopyPublic: true }),

@@ -18,29 +18,31 @@ import { fetchSpec } from "../data/fetch-spec.ts";
 import { mergeHolders } from "../model/exposure.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import { firstOrderOf, leaseAt, type NodeLeaseRef, type Run } from "../model/run.ts";
-import { withoutMaskingVariables } from "../task/env/inline-secrets.ts";
+import { ownVariablesOf } from "../task/env/inline-secrets.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Account, AccountSigner } from "./account.ts";
 import { ownHoldersOf } from "./consent/recorded.ts";
 import type { InternalOverview } from "./overview.ts";
-import { ordersIn, type RunRecord, type Trial } from "./record.ts";
-import { isSecretVariable, withTokensMasked } from "./secrets.ts";
+import { secretNamesOf } from "./provenance/written-task.ts";
+import { ordersIn, type RunRecord, type StoredTask, type Trial } from "./record.ts";
+import { withTokensMasked } from "./secrets.ts";
 
 const MASK = "***";
 /** Matches arguments such as `--api-key VALUE` and `API_KEY=VALUE` in a command. */
 const NAMED_ARGUMENT_PATTERN = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
 /** Matches values that are not secrets under any variable name: very short strings and floating-point numbers. */
 const NON_SECRET_PATTERN = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
-/** Limits for an oversized note: characters per script, characters per value, orders kept at each end of the history, and holders. */
-const NOTE_LIMITS = { script: 1_500, value: 200, orders: 24, holders: 48 } as const;
+/** Limits for an oversized note: characters per script and per value, orders kept at each end of the history, holders, and files. */
+const NOTE_LIMITS = { script: 1_500, value: 200, orders: 24, holders: 48, changes: 8 } as const;
 
 const truncate = (text: string, most: number): string =>
   text.length > most ? `${text.slice(0, most).toWellFormed()}…` : text;
 
 /** Returns a task's settings with its secrets masked, whether the task holds their values or their fingerprints. */
-function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
-  const { image, env, workers, resources, network } = task.spec;
-  const secrets = Object.keys(env).filter((name) => isSecretVariable(task, name, env[name] ?? ""));
+function settingsOf(task: Pick<StoredTask, "spec" | "secrets" | "written" | "sources">): RunNote {
+  const { image, workers, resources, network, remoteInputs = [], inherits } = task.spec;
+  const env = { ...task.spec.env, ...task.written?.plainValues };
+  const secrets = secretNamesOf(task);
   const values = secrets.map((name) => env[name] ?? "").filter(({ length }) => length > 5);
   const withoutValues = (text: string): string =>
     values.reduce((rest, value) => rest.replaceAll(value, MASK), text);
@@ -53,17 +55,44 @@ function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
       },
     );
   const setup = describeSetup({ spec: task.spec, secrets });
+  const { git, commits = [] } = task.written ?? {};
+  const downloads = [
+    // A query may be a credential.
+    ...remoteInputs.map(({ from, to }) => ({ from: from.replace(/\?[^#]*/, ""), to })),
+    ...(task.sources ?? []).filter(({ from }) => from.startsWith("run://")),
+    ...(inherits ? [{ from: `run://${inherits.run}`, to: "." }] : []),
+    ...commits.map((from) => ({ from })),
+  ];
   return {
     workers,
     resources,
+    ...(git && { git }),
+    ...(downloads.length > 0 && { downloads }),
+    ...(image.includes("@") && { imageDigest: image.replace(/.*@/, "") }),
     ...(network && { network: [...network] }),
     image: image.replace(/@.*/, ""),
     command: masked(describeCommand({ spec: task.spec, secrets })),
     ...(setup !== undefined && { setup: masked(setup) }),
-    env: Object.entries(withoutMaskingVariables(env)).map(([name, value]) => [
+    env: Object.entries(ownVariablesOf(env)).map(([name, value]) => [
       name,
       secrets.includes(name) ? null : masked(value),
     ]),
+  };
+}
+
+/** Returns the part of a run's note that says what it runs. Undefined if another machine has launched it. */
+export function settingsOfRecord({
+  task,
+  run,
+  origin,
+}: Pick<RunRecord, "task" | "run" | "origin">): RunNote | undefined {
+  const { spec, secrets } = run ?? task ?? {};
+  if (spec === undefined) return undefined;
+  const { uploads = run?.inputs && {} } = task?.written ?? {};
+  return {
+    ...settingsOf({ ...task, spec, secrets }),
+    ...(origin.again && { launchedWith: withTokensMasked(origin.again, MASK) }),
+    ...(uploads && { uploads: { ...uploads, digest: run?.inputs?.content } }),
   };
 }
 
@@ -83,7 +112,7 @@ function trialOf(
 /** Builds the note for a run's current lease at a site. */
 async function noteOf(
   { host }: Account,
-  { trial, resumes }: RunRecord,
+  { trial, resumes, task, origin }: RunRecord,
   run: Run,
   site: number,
 ): Promise<RunNote> {
@@ -92,7 +121,7 @@ async function noteOf(
   const parent = (before && (before.run?.leases[0]?.taskId ?? ordersIn(before).at(-1))) ?? resumes;
   const former = (run.former ?? []).flatMap((lease) => (site === 0 && lease.site === 0 ? lease.taskId : []));
   return {
-    ...settingsOf(run),
+    ...(settingsOfRecord({ task, run, origin }) as RunNote),
     ...(trial && { trial: trialOf(trial, run) }),
     ...(parent && { resumes: parent }),
     ...(run.leases[site]?.taskId !== firstOrderOf(run) && { first: run.taskId }),
@@ -106,11 +135,14 @@ const bytesOf = (note: RunNote): Uint8Array => stringToBytes(JSON.stringify(note
 function shrinkNote(whole: RunNote): RunNote {
   const isSmall = (note: RunNote): boolean => bytesOf(note).length <= MAX_NOTE_BYTES;
   if (isSmall(whole)) return whole;
-  const { command, setup, env, former } = whole;
+  const { command, setup, env, former, git, launchedWith, downloads } = whole;
   const short: RunNote = {
     ...whole,
     command: truncate(command, NOTE_LIMITS.script),
     setup: setup && truncate(setup, NOTE_LIMITS.script),
+    launchedWith: launchedWith && truncate(launchedWith, NOTE_LIMITS.value),
+    git: git && { ...git, changes: git.changes.slice(0, NOTE_LIMITS.changes) },
+    downloads: downloads?.slice(0, NOTE_LIMITS.changes),
     former: former?.filter((_, at) => at < NOTE_LIMITS.orders || at >= former.length - NOTE_LIMITS.orders),
   };
   const bySize = env

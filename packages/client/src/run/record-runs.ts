@@ -19,7 +19,7 @@ import type { ProposedRun, ProposedRuns } from "./proposed-runs.ts";
 import type { RunRecord } from "./record.ts";
 import { RunHandle } from "./run-handle.ts";
 import { storedTaskOf } from "./stored-task.ts";
-import { mayWait, type RunOptions } from "./submission.ts";
+import { mayWait, type RunOptions, reportMessage } from "./submission.ts";
 
 /** How long a new run waits for a provider to become free after the run that it replaces has ended. */
 const REPLACED_RUN_WAIT_SECONDS = 300;
@@ -49,7 +49,7 @@ export async function recordRuns(
       : undefined;
   try {
     const begun: ConfirmedRun[] = [];
-    for (const run of confirmed) {
+    for (const run of await withArchives(confirmed, options)) {
       const { submission } = run.entry;
       // Nodes link only the leases of one key.
       const opened = submission.replica && begun[0]?.access;
@@ -71,6 +71,25 @@ export async function recordRuns(
   } finally {
     delegation?.release();
   }
+}
+
+/** Keeps each run's code. If that fails, the run is still worth launching, but it cannot be repeated. */
+async function withArchives(runs: readonly ConfirmedRun[], options: RunOptions): Promise<ConfirmedRun[]> {
+  const names = new Map<unknown, string | undefined>();
+  for (const { task, entry } of runs) {
+    if (names.has(task.inputs)) continue;
+    const name = await entry.submission.archive?.(task).catch(async (error: Error) => {
+      await reportMessage(options, `The run's code could not be kept for a repeat. ${error.message}`, true);
+      return undefined;
+    });
+    names.set(task.inputs, name);
+  }
+  return runs.map((run) => {
+    const { written, inputs } = run.task;
+    return written
+      ? { ...run, task: { ...run.task, written: { ...written, archive: names.get(inputs) } } }
+      : run;
+  });
 }
 
 const isTrial = ({ entry: { submission } }: ProposedRun): boolean =>
@@ -100,7 +119,7 @@ function recordOf(account: Account, run: ConfirmedRun, id: Hex, inputs: Hex, opt
     name: task.spec.name,
     createdAt: account.host.clock.now(),
     origin: entry.submission.origin,
-    task: storedTaskOf(task, inputs),
+    task: storedTaskOf(task, inputs, entry.submission.file),
     budget: agreedBudgetOf(task.budget, price?.atMost),
     ...run.consent,
     terms: {

@@ -16,13 +16,14 @@ import type { Account } from "./account.ts";
 import { agreedBudgetOf, budgetOf, chosenBudgetOf } from "./budget.ts";
 import { copyInputsOrReport } from "./input-copy.ts";
 import { bucketOf } from "./managed/bucket.ts";
+import { storedWrittenTaskOf } from "./provenance/written-task.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 import { isConcealed } from "./secrets.ts";
 
 const MAX_STORED_PATHS = 100;
 
-/** Converts a task to its stored form. `inputs` is the id of the host's copy of the task's files. */
-export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
+/** Converts a task to its stored form. `inputs` is the id of the host's copy of the task's files, and `file` a trial's own. */
+export function storedTaskOf(task: PreparedTask, inputs: Hex, file?: TaskFile): StoredTask {
   const { spec, sizing, prepaid, secrets, sources, project, hubLogin, inheritance } = task;
   return {
     ...pickClientSettings(task),
@@ -37,6 +38,7 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
     project: project && { name: project.name, isCached: project.isCached },
     leftOut: task.inputFacts?.leftOut.slice(0, MAX_STORED_PATHS),
     inputs: task.inputs && inputs,
+    written: storedWrittenTaskOf(task, file),
   };
 }
 

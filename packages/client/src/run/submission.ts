@@ -20,6 +20,8 @@ export interface Submission {
   load(access: AccountSigner, salt: Hex | undefined): Promise<PreparedTask>;
   /** @internal For a trial, the file that `load` loads. With it, admission loads one trial and derives the others. */
   readonly file?: TaskFile | undefined;
+  /** @internal Keeps the code of a loaded task for a later repeat, and returns the name of that archive. */
+  readonly archive?: ((task: PreparedTask) => Promise<string | undefined>) | undefined;
   /** The folder for the result. */
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */

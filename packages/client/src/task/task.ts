@@ -53,6 +53,7 @@ import type { Inheritance } from "../model/inheritance.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import { withoutRetiredNeeds } from "../model/older-formats/retired-needs.ts";
+import type { WrittenTask } from "../model/provenance.ts";
 import { type OfferedSize, readWorkerSize, type Sizing, withSize } from "../model/sizing.ts";
 import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
 import { projectOfRole } from "../model/volume-keys.ts";
@@ -71,6 +72,7 @@ import { requireNoRoles, roleOf } from "./roles.ts";
 import type { HubLogin } from "./sources/hub-files.ts";
 import { mayNeedHubToken, withholdHubToken } from "./sources/hub-token.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
+import { withPins } from "./version-pins.ts";
 
 /** A task that is ready to be ordered. Its spec and inputs are uploaded to nodes only in encrypted form. */
 export interface PreparedTask extends ClientSettings {
@@ -93,6 +95,8 @@ export interface PreparedTask extends ClientSettings {
   readonly access?: readonly AccessItem[] | undefined;
   /** The caches and volumes that the task shares with other runs, if any. */
   readonly project?: Project | undefined;
+  /** @internal How the task was written, for the record of its run. Set if it was loaded from a disk. */
+  readonly written?: WrittenTask | undefined;
   /** Summary of the inputs, if they were read from a disk. */
   readonly inputFacts?: InputSummary | undefined;
   /** The bucket that receives the task's checkpoints. */
@@ -165,6 +169,8 @@ export async function prepareTask(
       readonly envFiles?: EnvFiles | undefined;
       /** The salt of an earlier task whose data this task resumes from (see `replaceRun`). Default: random. */
       readonly salt?: Hex | undefined;
+      /** @internal The requirements that a repeated task installs: see `version-pins.ts`. */
+      readonly pins?: readonly string[] | undefined;
       /** The project name to use if the task file has none. Without a project, nodes cache nothing for the next run. */
       readonly project?: string | undefined;
     },
@@ -222,18 +228,19 @@ export async function prepareTask(
     },
     folder?.tokens,
   );
+  const planned = from.pins?.length ? withPins(plan.spec, from.pins) : plan.spec;
   const spec = validateSpec({
     version: 1,
     salt,
     name: file.name,
     image,
-    ...plan.spec,
+    ...planned,
     // SkyPilot and dstack go by a script's last command.
     ...(file.translated === undefined && { isStrict: true }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(file.finalCheckpoint === "skip" && { skipsFinalCheckpoint: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    env: { ...template.env, ...variables, ...masking, ...plan.spec.env },
+    env: { ...template.env, ...variables, ...masking, ...planned.env },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,

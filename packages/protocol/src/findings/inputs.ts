@@ -19,6 +19,11 @@ export const INPUT_FINDINGS = {
     summary:
       "A volume would start empty or from an older copy, because its last save has expired or its provider is lost.",
   },
+  "not-restored": {
+    consequence: "ask",
+    about: "task",
+    summary: "A repeat would lack some of the first run's files, versions or saved work.",
+  },
   "env-not-set": {
     consequence: "refuse",
     about: "task",

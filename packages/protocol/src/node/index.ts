@@ -14,5 +14,12 @@ export {
   registryOf,
   resolveImage,
 } from "./registry.ts";
+export {
+  type ListedFile,
+  listedFileSchema,
+  listingHeadSchema,
+  RUN_FILE_VERSION,
+  runFileSchema,
+} from "./run-files.ts";
 export { openInThread, threadSealer } from "./seal-threads.ts";
 export { Secret } from "./secret.ts";

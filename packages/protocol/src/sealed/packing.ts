@@ -13,6 +13,8 @@ export interface SourceFile
   read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
   /** The absolute path, if the file is on a disk that worker threads can read. */
   readonly onDisk?: string | undefined;
+  /** @internal True if that path lasts only until the run is stored. */
+  readonly isTemporary?: true | undefined;
   /** A value that changes whenever the content changes. Unset if changes can be detected only by reading the file. */
   readonly version?: string | undefined;
   /** Disk space of a sparse file, in bytes. Default: its size. */

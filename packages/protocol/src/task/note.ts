@@ -39,7 +39,13 @@ export const runNoteSchema = z.object({
   /** The commit of the project, and the first of the `changeCount` uploaded or deleted files that differed from it. */
   git: gitStateSchema.optional(),
   /** The uploaded files. The same files have the same digest in every run. */
-  uploads: z.object({ digest: hex32.optional(), files: count(2 ** 32), bytes: count(2 ** 53 - 1) }).optional(),
+  uploads: z
+    .object({
+      digest: hex32.optional(),
+      files: count(2 ** 32).optional(),
+      bytes: count(2 ** 53 - 1).optional(),
+    })
+    .optional(),
   /** The inputs from elsewhere. Each address ends in the version that the run got. */
   downloads: z.array(z.object({ from: z.string(), to: z.string().optional() })).optional(),
   trial: z

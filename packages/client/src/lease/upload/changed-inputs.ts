@@ -10,7 +10,7 @@ const MAX_BYTES = 64 * 2 ** 20;
 /** Recorded digests are truncated to this length. They only detect edits, and are not a security measure. */
 const DIGEST_LENGTH = 18;
 
-const truncateDigest = (digest: Digest) => digest.slice(0, DIGEST_LENGTH);
+export const truncateDigest = (digest: Digest): string => digest.slice(0, DIGEST_LENGTH);
 
 /** Returns the digests of an encrypted tree's files. For a large tree, only the least deeply nested files are included. */
 export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> {

@@ -16,11 +16,12 @@ export interface GitHead {
   readonly submodules: readonly string[];
 }
 
-/** Reads a checkout without changing it. Returns undefined if there is no commit, or if git is missing or fails. */
-export async function readGitHead(folder: string, signal?: AbortSignal): Promise<GitHead | undefined> {
-  const git = (args: readonly string[], env?: GitOptions["env"]): Promise<string> =>
+/** Returns functions that run git in a checkout without changing it. They throw `GitError`. */
+export function openCheckout(folder: string, signal?: AbortSignal) {
+  const git = (args: readonly string[], options: GitOptions = {}): Promise<string> =>
     runGit(["-C", folder, "-c", "core.fsmonitor=", "--no-replace-objects", ...args], {
-      env: { GIT_OPTIONAL_LOCKS: "0", ...env },
+      ...options,
+      env: { GIT_OPTIONAL_LOCKS: "0", ...options.env },
       signal,
     });
   const settingNames = async (pattern: string, ...source: string[]): Promise<string[]> =>
@@ -29,22 +30,24 @@ export async function readGitHead(folder: string, signal?: AbortSignal): Promise
         unlessGitError,
       )) ?? "",
     );
+  /** For a command that reads the working tree. Reading a project must not start programs that its repository configures. */
+  const withoutFilters = async (args: readonly string[]): Promise<string> =>
+    git(args, { env: blankSettings(await settingNames("^filter[.]", "--local", "--includes")) });
+  return { git, settingNames, withoutFilters };
+}
+
+/** Reads a checkout's commit. Returns undefined if it has none, or if git is missing or fails. */
+export async function readGitHead(folder: string, signal?: AbortSignal): Promise<GitHead | undefined> {
+  const { git, settingNames, withoutFilters } = openCheckout(folder, signal);
   try {
-    const [names, filters] = await Promise.all([
-      git(["rev-parse", "--show-prefix", "HEAD", "--symbolic-full-name", "HEAD"]),
-      settingNames("^filter[.]", "--local", "--includes"),
-    ]);
+    const names = await git(["rev-parse", "--show-prefix", "HEAD", "--symbolic-full-name", "HEAD"]);
     const [prefix = "", id = "", ref = ""] = names.split("\n");
     const [short, commit, tags, tree, status] = await Promise.all([
       git(["rev-parse", "--short", id]),
       git(["cat-file", "commit", id]),
       git(["for-each-ref", "--points-at", id, "--format=%(refname:strip=2) %(taggerdate:raw)", "refs/tags"]),
       git(["ls-tree", "-r", "-z", id]),
-      // Reading a project must not start programs that its repository configures.
-      git(
-        ["status", "--porcelain", "-z", "-uno", "--no-renames", "--ignore-submodules", "."],
-        blankSettings(filters),
-      ),
+      withoutFilters(["status", "--porcelain", "-z", "-uno", "--no-renames", "--ignore-submodules", "."]),
     ]);
     const changes = new Map(
       fieldsOf(status).map(
@@ -72,9 +75,9 @@ export async function readGitHead(folder: string, signal?: AbortSignal): Promise
   }
 }
 
-const fieldsOf = (output: string): string[] => output.split("\0").slice(0, -1);
+export const fieldsOf = (output: string): string[] => output.split("\0").slice(0, -1);
 
-function unlessGitError(error: unknown): undefined {
+export function unlessGitError(error: unknown): undefined {
   if (!(error instanceof GitError)) throw error;
 }
 

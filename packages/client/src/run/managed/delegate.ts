@@ -177,7 +177,12 @@ async function launchController(
   const { key, market } = access;
   const { network } = market;
   const records = await Promise.all(ids.map((id) => account.load(id)));
-  const withoutPaths = (record: RunRecord): RunRecord => ({ ...record, origin: {}, folder: undefined });
+  const withoutPaths = (record: RunRecord): RunRecord => ({
+    ...record,
+    origin: {},
+    folder: undefined,
+    task: record.task && { ...record.task, written: undefined },
+  });
   const textOf = (record: RunRecord) => recordText.encode(withoutPaths(record));
   const stored = records[0]?.trial && (await account.groups.load(records[0].trial.sweepId));
   const group =

@@ -31,6 +31,7 @@ import { mayShareMachine } from "../machines/fit.ts";
 import { heldMachinesOf } from "../machines/held-machines.ts";
 import { awaitGuests } from "../machines/shared-gpu.ts";
 import { isPassingDeliveryError } from "../plan.ts";
+import { readProvenance, repeatableRunOf } from "../provenance/read.ts";
 import {
   isLaunchedHere,
   type RecordAtStage,
@@ -217,12 +218,13 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     .deliver?.(record, { signer: access, folder, fetch, onProgress, signal })
     .catch((error: unknown) => giveUp(context, withDiskFullHint(error, run), folder));
   if (delivery === undefined) return undefined;
+  await saveProvenance(context, delivery);
   const left =
     checkpointError && checkpointLeftError(checkpointError, { ...run, folder: delivery.folder, sites });
   const isDelivered = left === undefined || !needsCheckpoint(delivery);
   await context.update((now) => {
     if (continuesElsewhere(now, reportOf(delivery))) return { ...now, folder: delivery.folder };
-    const { incidents, files, privateFiles, keepsUntil } = delivery;
+    const { incidents, inventory, files, privateFiles, keepsUntil } = delivery;
     const { end } = requireStage("ended", withSignedEnd(now, reportOf(delivery), account.now()));
     const saved = {
       hasCheckpoint: now.saved?.hasCheckpoint || sites.some((status) => status?.checkpoint !== undefined),
@@ -233,6 +235,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
       ...now,
       end: { ...judgeEnd(end, delivery), ...(incidents && { incidents }) },
       saved,
+      inventory: inventory ?? now.inventory,
       folder: delivery.folder,
       ...(isDelivered && { isDelivered }),
       warmUntil: keepsUntil,
@@ -244,6 +247,22 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   const isAllHere = hasCheckpoints && (delivery.earlier === undefined || delivery.isEarlierPassed);
   if (isAllHere && isLaunchedHere(record)) await acknowledgeResult(access.links, run, sites, signal);
   return delivery;
+}
+
+/** Writes what ran beside a result. The result is complete without that, so a failure is only reported. */
+async function saveProvenance(context: StepContext, { folder, inventory }: Delivery): Promise<void> {
+  const { account, signal } = context;
+  const record = { ...context.record, inventory };
+  if (record.controller?.isHere || account.host.files.saveProvenance === undefined) return;
+  try {
+    const run =
+      repeatableRunOf(record) ??
+      (await readProvenance(account, { ...(await account.overview(record)), record }, { signal }));
+    if (run !== undefined) await account.host.files.saveProvenance(folder, run);
+  } catch (error) {
+    signal.throwIfAborted();
+    emitMessage(context, `The result folder lacks the run's record: ${(error as Error).message}`, true);
+  }
 }
 
 /** Throws the error of a delivery. No supervisor records the failures of a closed run, so this notes the lasting ones. */

@@ -106,6 +106,14 @@ export function maskingVariables(
 export const withoutMaskingVariables = (env: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(Object.entries(env).filter(([name]) => placeOfSecret(name) === undefined));
 
+/** Also leaves out those through which Dekuper instructs the pod. */
+export const ownVariablesOf = (env: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(withoutMaskingVariables(env)).filter(
+      ([name]) => !/^(_DEKUPER_|ALLOWED_FINDINGS$)/.test(name),
+    ),
+  );
+
 /** Tells whether a variable that is written out is a secret, or contains one, like `ARGS=--api-key …`. */
 export const holdsWrittenSecret = (name: string, value: string): boolean =>
   isWrittenSecret(name, value) || secretsIn(value).length > 0;

@@ -1,0 +1,63 @@
+/** Writes `record/` into a result folder, and reads that of a colleague, which is as untrusted as a cloned task file. */
+
+import { constants, existsSync } from "node:fs";
+import { copyFile, link, mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
+import { RUN_FILE_VERSION, runFileSchema } from "@dekuper/protocol/node";
+import { RECORD_PREFIX } from "../../data/sink.ts";
+import type { RepeatableRun } from "../../model/provenance.ts";
+import { archivePath, DIFF_PATH, readArchivedDiff } from "./archive.ts";
+
+const MAX_RECORD_BYTES = 8 * 2 ** 20;
+
+export const recordPathIn = (folder: string): string => join(folder, RECORD_PREFIX, "run.json");
+export const archivePathIn = (folder: string): string => join(folder, RECORD_PREFIX, "files.zip");
+
+/** This process's latest copy of an archive. The trials of a sweep link to it, and so take no more room than one. */
+let latest:
+  | { readonly source: string; readonly copy: string; readonly diff: Uint8Array | undefined }
+  | undefined;
+
+/** `state` is the market's state folder. */
+export async function writeRecordFiles(state: string, folder: string, run: RepeatableRun): Promise<void> {
+  const [copy, diffPath] = [archivePathIn(folder), join(folder, RECORD_PREFIX, DIFF_PATH)];
+  await mkdir(join(folder, RECORD_PREFIX), { recursive: true });
+  // A resumed run takes over the folder, with other code.
+  await Promise.all([copy, diffPath].map((path) => rm(path, { force: true })));
+  const source = run.task?.archive && archivePath(state, run.task.archive);
+  if (source && existsSync(source)) {
+    const earlier = latest?.source === source ? latest : undefined;
+    // The earlier copy may be gone, or on another disk.
+    const isLinked = earlier && (await link(earlier.copy, copy).then(Object, () => undefined));
+    if (!isLinked) await copyFile(source, copy, constants.COPYFILE_FICLONE);
+    const diff = earlier ? earlier.diff : run.git?.changeCount ? await readArchivedDiff(source) : undefined;
+    latest = { source, copy, diff };
+    if (diff !== undefined) await writeFile(diffPath, diff, { mode: 0o600 });
+  }
+  await writeFile(
+    recordPathIn(folder),
+    `${JSON.stringify({ version: RUN_FILE_VERSION, ...run }, undefined, 2)}\n`,
+    {
+      mode: 0o600,
+    },
+  );
+}
+
+/** Throws `PATH_INVALID` if the file is no record of this release or an earlier one. */
+export async function readRecordFile(folder: string): Promise<RepeatableRun> {
+  const path = recordPathIn(folder);
+  const facts = await stat(path);
+  const isUsable = facts.isFile() && facts.size <= MAX_RECORD_BYTES;
+  const written = isUsable ? tryParseJson<{ version?: unknown }>(await readFile(path, "utf8")) : undefined;
+  const { data, error } = runFileSchema.safeParse(written);
+  if (data !== undefined) return data as RepeatableRun;
+  const field = error.issues[0]?.path.join(".");
+  const why =
+    Number(written?.version) > RUN_FILE_VERSION
+      ? "a newer release has written it"
+      : field
+        ? `its ${JSON.stringify(field)} is invalid`
+        : "it is damaged";
+  throw new DekuperError("PATH_INVALID", `${path} cannot be read: ${why}.`, { details: { path } });
+}
