@@ -36,7 +36,7 @@ export function typedAccessOf({ typed }: Pick<ResolvedTask, "typed">, flags: Tas
   return {
     ...typed,
     inputs: [...(typed?.inputs ?? []), ...inputs],
-    variables: flags.env?.filter((flag) => !flag.includes("=")),
+    variables: [...(typed?.variables ?? []), ...(flags.env ?? []).filter((flag) => !flag.includes("="))],
     after: flags.after ?? typed?.after,
   };
 }

@@ -11,10 +11,12 @@ import type { CommandResult, Handler } from "../../context/handler.ts";
 import { askAboutAccess } from "../../task/access.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../../task/typed-task.ts";
+import { repeatedTaskOf } from "./repeat.ts";
 
 interface Flags extends TaskCommandLineFlags {
   readonly list?: boolean | undefined;
   readonly revoke?: boolean | undefined;
+  readonly repeat?: boolean | undefined;
   readonly unattended?: boolean | undefined;
 }
 
@@ -35,7 +37,8 @@ export const approve: Handler<Flags> = async (context, args, flags) => {
 
 /** Loads the task as a plan does, so that exactly what a run would ask for is approved. */
 async function add(context: CommandContext, args: readonly string[], flags: Flags): Promise<CommandResult> {
-  const wanted = await taskFromCommandLine(context, args, flags);
+  await using repeated = flags.repeat ? await repeatedTaskOf(context, args[0] ?? "", flags) : undefined;
+  const wanted = repeated?.task ?? (await taskFromCommandLine(context, args, flags));
   const overrides = { duration: ANY_DURATION };
   const options = await taskOptionsOf(context, wanted, { overrides, isLaunch: false });
   const approved: AccessItem[] = [];

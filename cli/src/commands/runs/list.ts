@@ -5,10 +5,12 @@ import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { printPendingDeletions, retryDeletions } from "../../runs/deletions.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { argumentsFor, groupNameOrId } from "../../runs/member-table.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
 import { fetchCommandsFor, printUnfetched } from "../../runs/unfetched.ts";
+import { type ListFilter, runFilterOf } from "./list-filter.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
 const SHOWN_RUNS = 50;
@@ -18,12 +20,12 @@ const describeSize = ({ size, kind }: GroupSummary): string =>
 
 function formatGroupState(out: Terminal, group: GroupSummary): string {
   const { isActive, size, waiting, running, succeeded, failed, stopped } = group;
-  if (succeeded === size) return out.paint("green", "done");
+  if (succeeded === size) return out.paint("green", "succeeded");
   const counted = (count: number, state: string): string =>
     count > 0 ? `${formatCount(count)} ${state}` : "";
   const parts = [
     isActive && (running > 0 ? out.paint("cyan", "running") : out.paint("yellow", "waiting")),
-    counted(succeeded, "done"),
+    counted(succeeded, "succeeded"),
     failed > 0 && out.paint("red", counted(failed, "failed")),
     !isActive && counted(stopped, "stopped"),
     !isActive && counted(running + waiting, "ended"),
@@ -32,17 +34,30 @@ function formatGroupState(out: Terminal, group: GroupSummary): string {
 }
 
 /** `dekuper list`: lists the account's runs, newest first. A sweep or a list has one row, but the JSON has each of its runs. */
-export const list: Handler<{ all?: boolean }> = async (context, _, { all = false }) => {
+export const list: Handler<ListFilter & { all?: boolean }> = async (
+  context,
+  _,
+  { all = false, ...filter },
+) => {
   const { dekuper, token } = await context.session();
   const isComplete = all || context.out.json;
-  const newest = all ? Number.POSITIVE_INFINITY : SHOWN_RUNS + 1;
-  const found = await dekuper.listSelected(context.out.json ? undefined : { newest, foldsGroups: true });
+  const isWanted = runFilterOf(filter);
+  const newest = all || isWanted ? Number.POSITIVE_INFINITY : SHOWN_RUNS + 1;
+  // A name may be that of one trial, which then gets its own row.
+  const foldsGroups = filter.name === undefined;
+  const listed = await dekuper.listSelected(context.out.json ? undefined : { newest, foldsGroups });
+  const found = isWanted ? listed.filter(isWanted) : listed;
   const groups = new Map((context.out.json ? [] : await dekuper.listGroups()).map((one) => [one.id, one]));
-  const groupOf = ({ local }: RunOverview): GroupSummary | undefined =>
-    groups.get(local?.trial?.sweepId ?? "");
+  const groupOf = (run: RunOverview): GroupSummary | undefined => {
+    const group = groups.get(run.local?.trial?.sweepId ?? "");
+    return group && (foldsGroups || isWanted?.({ ...run, name: group.name })) ? group : undefined;
+  };
   // JSON has `isDelivered`, so it needs the providers only for a result that may have come late.
   const asked = context.out.json ? found.filter(({ end }) => end?.kind === "silent") : found;
-  const unfetched = await dekuper.findUnfetched(asked, context.signal);
+  const [unfetched, undeleted] = await Promise.all([
+    dekuper.findUnfetched(asked, context.signal),
+    retryDeletions(context),
+  ]);
   const unfetchedById = new Map(unfetched.map((one) => [one.run.id, one]));
   // One run stands for each sweep or list.
   const rows = [...Map.groupBy(found, (run) => groupOf(run) ?? run).values()].map(
@@ -64,8 +79,9 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
     print: (out) => {
       const [first] = runs;
       if (first === undefined) {
-        out.line("No runs yet.");
-        return out.next("dekuper run --help");
+        out.line(isWanted ? "No run matches." : "No runs yet.");
+        printPendingDeletions(out, undeleted);
+        return out.next(isWanted ? "dekuper list" : "dekuper run --help");
       }
       const leftOf = ({ warmUntil, timeLimitAt: end = warmUntil }: (typeof runs)[number]): string =>
         end === undefined ? "-" : formatSeconds(Math.max(0, end - now));
@@ -104,7 +120,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       );
       if (runs.length < rows.length)
         out.paragraph(
-          `Older runs that have ended are not shown. ${out.typed("dekuper list --all")} has them.`,
+          `Older runs that have ended are not shown. ${out.typed(isWanted ? "--all" : "dekuper list --all")} has them.`,
         );
       const unattended = found.filter(
         ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
@@ -112,6 +128,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       const troubled = found.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
         out.warningParagraph(`\nNeeds your attention: ${argumentsFor(troubled).join(" ")}`);
+      printPendingDeletions(out, undeleted);
       printUnfetched(out, unfetched);
       const fetch = fetchCommandsFor(unfetched);
       if (unattended.length === 0)
@@ -121,9 +138,9 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
         );
       const names = [
         ...new Set(
-          unattended.map((run) =>
-            run.sweep === undefined ? shortRunId(run) : withAllowancePrefix(run, run.sweep),
-          ),
+          unattended
+            .toReversed()
+            .map((run) => (run.sweep === undefined ? shortRunId(run) : withAllowancePrefix(run, run.sweep))),
         ),
       ].join(" ");
       out.line();
