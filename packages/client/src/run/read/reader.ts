@@ -36,6 +36,7 @@ import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { type EndKind, type EndReport, endKindOf } from "../../model/ends.ts";
 import type { Incident } from "../../model/incidents.ts";
+import type { RepeatableRun } from "../../model/provenance.ts";
 import { type KnownRun, leaseAt, type NodeLeaseRef, totalWorkersOf } from "../../model/run.ts";
 import { incompleteResultError, judgeEnd } from "../../model/verdict.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
@@ -49,6 +50,7 @@ import { bucketOf } from "../managed/bucket.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
 import type { InternalOverview, RunOverview } from "../overview.ts";
+import { type ProvenanceOptions, readProvenance } from "../provenance/read.ts";
 import { isLaunchedHere, type RunEnd, type RunRecord } from "../record.ts";
 import { hasSavedWork } from "../saved-work.ts";
 import { withSignedEnd } from "../steps/finish.ts";
@@ -141,6 +143,11 @@ export class RunReader {
   /** Returns the run's settings and origin, without its secrets. */
   note(): Promise<RunNote | undefined> {
     return readNote(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns what the run ran: its command, variables, commit, inputs, packages and machine. */
+  provenance(options: Omit<ProvenanceOptions, "signal"> = {}): Promise<RepeatableRun | undefined> {
+    return readProvenance(this.#account, this.#run, { ...options, signal: this.#signal });
   }
 
   /** Returns the run together with those that it resumes. */
