@@ -9,7 +9,7 @@ import { HAND_OVER_SECONDS, jobRefOf, MIN_SECONDS } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
 import { costUntil, shareOfOrder } from "../chain/job-costs.ts";
 import { mergeOrders, type NamedRun } from "../chain/list-runs.ts";
-import { costSoFarOf, type RunState, type RunSummary } from "../chain/runs.ts";
+import { costSoFarOf, isOver, type RunState, type RunSummary } from "../chain/runs.ts";
 import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
 import type { QueuePlace } from "../lease/order/queue-ticket.ts";
 import type { Condition } from "../model/conditions.ts";
@@ -167,7 +167,7 @@ export function overviewsOf(
     const rest = tasks
       .filter(({ taskId }) => !known.has(taskId) && !controllers.has(taskId))
       .filter((task) => !active.some((run) => isAboutToRecord(run, task, key, now)))
-      .map((task) => overviewOf({ key, tasks: [task] }, now));
+      .map((task) => overviewOfOrder(key, task, now));
     // Orders placed in the same second keep their sequence from the chain.
     const places = new Map(tasks.map(({ taskId }, at) => [taskId, at]));
     const placeOf = ({ taskId }: InternalOverview) => places.get(taskId) ?? -1;
@@ -177,6 +177,15 @@ export function overviewsOf(
       : all.map((run) => ({ ...run, allowance, name: sanitizeName(run.name) }));
   });
   return runs.sort((one, other) => other.startedAt - one.startedAt);
+}
+
+/** An order that is over never changes, and the chain's cache returns the same object, so each poll can reuse its overview. */
+const endedOrders = new WeakMap<RunSummary, InternalOverview>();
+
+function overviewOfOrder(key: SpendingKey, task: RunSummary, now: number): InternalOverview {
+  const overview = endedOrders.get(task) ?? overviewOf({ key, tasks: [task] }, now);
+  if (isOver(task)) endedOrders.set(task, overview);
+  return overview;
 }
 
 /**
