@@ -8,6 +8,7 @@ import { csvOption, dateRangeOptions } from "../commands/report-options.ts";
 import { approveCommand } from "../commands/runs/approve-command.ts";
 import { copyCommand, fetchCommand } from "../commands/runs/fetch-commands.ts";
 import { historyCommands } from "../commands/runs/history-commands.ts";
+import { repeatCommand } from "../commands/runs/repeat-command.ts";
 import { tuneCommand } from "../commands/runs/tune/command.ts";
 import { tunedModelCommands } from "../commands/runs/tuned/commands.ts";
 import type { CommandDefinition } from "../context/handler.ts";
@@ -21,7 +22,7 @@ export { copiesCommands } from "../commands/runs/copies-commands.ts";
 const TASK_FORMS = [
   "[options] -- COMMAND...",
   "[options] SCRIPT [-- ARGUMENT...]",
-  "[options] TASK_FILE",
+  "[options] TASK_FILE [-- ARGUMENT...]",
   "[options] --commands FILE [TASK_FILE]",
 ] as const;
 const quietOption = ["-q, --quiet", "print only the command's output"] as const;
@@ -58,11 +59,13 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper run --gpu H100:2 -- torchrun train.py",
       "dekuper run train.py --gpu 1 --name baseline -- --lr 0.1",
       "dekuper run task.yaml --resume --detach",
+      "dekuper run task.yaml -- optimizer.lr=0.01",
     ],
     options: [...runOptions, commandsOption],
     more: "Dekuper uploads your repository, installs its packages, and runs a command in the folder where you are. For a script such as train.py, it also chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("../commands/runs/run.ts")).run,
   },
+  repeatCommand(runOptions),
   tuneCommand(runOptions),
   ...tunedModelCommands(runOptions),
   {

@@ -7,6 +7,7 @@ import { memorySink } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
 import type { LogEvent } from "../lease/watch/logs.ts";
+import type { Provenance } from "../model/provenance.ts";
 import { checkedTrustOption } from "../model/provider-choice.ts";
 import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -245,6 +246,11 @@ export class RunHandle {
    */
   async metrics(wanted: readonly string[] = []): Promise<Metrics> {
     return (await this.#reader()).metrics(wanted);
+  }
+
+  /** Returns what the run ran: its command, variables, commit, inputs, packages and machine. */
+  async provenance(): Promise<Provenance | undefined> {
+    return (await this.#reader()).provenance();
   }
 
   /** Returns where each worker's Python threads are, without disturbing them. Throws `WRONG_STATE` unless the run is running. */

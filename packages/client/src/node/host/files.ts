@@ -20,6 +20,7 @@ import { taskRebuilder } from "../older-formats/task-from-file.ts";
 import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
 import { plainFolderSink } from "../plain-folder-sink.ts";
+import { archivePath } from "../provenance/archive.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
@@ -127,8 +128,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
       );
       const archives = new Set(others.map(({ archive }) => archive));
       for (const { archive } of records.map(headOf))
-        if (archive && !archives.has(archive))
-          await rm(join(state, "sources", `${archive}.zip`), { force: true });
+        if (archive && !archives.has(archive)) await rm(archivePath(state, archive), { force: true });
     },
     hubLogin: () => readHubLoginForInputs(env),
     pinInputs: (context) => pinRemoteInputs({ ...context, env }),
