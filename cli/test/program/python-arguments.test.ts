@@ -84,6 +84,8 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   ],
   "Its function returns one run, but with this flag the command launches none, or several.": [
     ...[
+      "repeat --sweep",
+      "repeat --dry-run",
       "tune --check",
       "tune --eject",
       "tune --sweep",
