@@ -88,6 +88,7 @@ export const marketSuites: readonly Suite[] = [
       guides: { needs: [...isolatedLightPods, "light-torch"] },
       manual: { needs: isolatedLightPods },
       next: { needs: [...isolatedLightPods, "light-torch"] },
+      optuna: { needs: [...isolatedLightPods, "light-torch", "python-venv"] },
       repeat: { needs: isolatedLightPods },
       skill: { needs: [...isolatedLightPods, "light-torch"] },
       streaming: { needs: [...isolatedLightPods, "light-torch"] },

@@ -14,6 +14,7 @@ import { formatMbOrGb } from "../gpus/models.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
 import type { RunSectionProps, RunView } from "../watch/run-view.ts";
 import { Goodput } from "./goodput.tsx";
+import { ProvenanceCard } from "./provenance.tsx";
 import styles from "./run.module.css";
 import { describeMachine } from "./use-spec.ts";
 
@@ -68,6 +69,7 @@ export function Details({ run, view }: RunSectionProps) {
           {note.env.length > 0 && <EnvVariables {...note} />}
         </Card>
       )}
+      <ProvenanceCard run={run} />
       <Card className="stack">
         <h2>Order</h2>
         <Facts

@@ -1,10 +1,10 @@
 /** `dekuper repeat RUN`: launches a run's task again, with the code and the versions that it had. */
 
-import { type Provenance } from "@dekuper/client/internal/runs";
+import { differencesOf, type Provenance } from "@dekuper/client/internal/runs";
 import { shellQuote } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
-import type { Handler } from "../../context/handler.ts";
-import { findRunOrGroup } from "../../runs/find-run.ts";
+import type { CommandResult, Handler } from "../../context/handler.ts";
+import { findRun, findRunOrGroup, shortRunId } from "../../runs/find-run.ts";
 import { resolveNodeFlags } from "../../task/provider-flags.ts";
 import { type ResolvedTask, taskFlagsOf } from "../../task/task-flags.ts";
 import { formatRunCommand, type TaskCommandLineFlags, variableNamesOf } from "../../task/typed-task.ts";
@@ -62,5 +62,29 @@ export async function repeatedTaskOf(
 
 export const repeat: Handler<RepeatFlags> = async (context, [text = ""], flags) => {
   await using repeated = await repeatedTaskOf(context, text, flags);
-  return await run(context, [], { ...flags, prepared: repeated.task });
+  const result = await run(context, [], { ...flags, prepared: repeated.task });
+  const isPinned = !taskFlagsOf(context).rebuild;
+  return isPinned && !flags.dryRun && !flags.detach
+    ? withVersionCheck(context, repeated.original, result)
+    : result;
 };
+
+/** A command can install packages in ways that no constraint reaches, so the versions that the pod reports are the proof. */
+async function withVersionCheck(
+  context: CommandContext,
+  original: Provenance,
+  result: CommandResult,
+): Promise<CommandResult> {
+  const { id } = (result.json ?? {}) as { readonly id?: string };
+  if (id === undefined) return result;
+  const session = await context.session();
+  const repeated = await findRun(session, id);
+  const own = await session.dekuper.read(repeated, context.signal).provenance({ isLocalOnly: true });
+  const differences = own ? differencesOf(original, own).filter(({ kind }) => kind === "package") : [];
+  const compare = `dekuper show ${shortRunId(original as { id: `0x${string}` })} ${shortRunId(repeated)}`;
+  if (differences.length > 0)
+    context.out.warn(
+      `The repeat had other versions of ${differences.length} of the packages, such as ${differences[0]?.name}. \`${compare}\` lists them.`,
+    );
+  return { ...result, json: { ...(result.json as object), repeats: original.id, differences } };
+}

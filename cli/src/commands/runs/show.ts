@@ -17,10 +17,12 @@ import {
   describeStop,
   describeWait,
   describeWorkAtRisk,
+  endRuleOf,
   isEarlierSaveSuperseded,
   isUnattended,
 } from "@dekuper/client/internal/runs";
 import {
+  DekuperError,
   describeSnapshot,
   type EndReason,
   hasSkippedCheckpoint,
@@ -48,11 +50,13 @@ import {
 import { describeWarmMachine, formatRunState, printConditions, runJson } from "../../runs/run-view.ts";
 import { describeController } from "../../task/managed.ts";
 import { providerNames } from "../account/provider-names.ts";
+import { compareRuns } from "./compare.ts";
 import { exportCurves } from "./curves-csv.ts";
 import { explainEnd } from "./explain-end.ts";
 import { historyOf, type TimelineEntry } from "./history.ts";
 import { waitForChange } from "./long-poll.ts";
 import { paymentsOf } from "./payments.ts";
+import { printProvenance } from "./provenance-fields.ts";
 import { describeEarlierSave } from "./result.ts";
 import { showRoles } from "./roles.ts";
 import { showGroup } from "./sweep-show.ts";
@@ -63,12 +67,14 @@ const POLLING_ENV_VAR = "DEKUPER_POLLING";
 /** Maximum number of workers to show in separate rows. */
 const MAX_SHOWN_WORKERS = 32;
 
+interface ShowFlags {
+  readonly payments?: boolean;
+  readonly metric?: string[];
+  readonly csv?: boolean;
+}
+
 /** Handles `dekuper show [RUN]`: prints a run's state, cost, workers, metrics and timeline. */
-const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }> = async (
-  context,
-  [text = ""],
-  options,
-) => {
+const showRun: Handler<ShowFlags> = async (context, [text = ""], options) => {
   let listed = await findRun(await context.session(), text);
   if (options.csv) return exportCurves(context, listed, options.metric);
   if (await waitForChange(context, listed)) listed = await findRun(await context.session(), text);
@@ -77,12 +83,14 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
   const { market, token } = session;
   const { local, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
+  const isPolling = context.env[POLLING_ENV_VAR] !== undefined;
   const reader = session.dekuper.read(run, context.signal);
-  const [details, names, { lines: payments, isComplete }, training] = await Promise.all([
+  const [details, names, { lines: payments, isComplete }, training, record] = await Promise.all([
     reader.details(),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
     reader.training(),
+    reader.provenance({ isLocalOnly: isPolling }),
   ]);
   const { status, sites: statuses, endKind: kind, warmUntil, canResume } = details;
   const pace = paceOf({ run: details, statuses, now: Date.now() / 1000 });
@@ -97,7 +105,6 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
   const { metric: wanted = [] } = options;
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
   const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
-  const isPolling = context.env[POLLING_ENV_VAR] !== undefined;
   const own = await reader.curves({
     wanted,
     isLocalOnly: !isWorthAsking || isPolling,
@@ -160,6 +167,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
       ...(run.end?.incidents && { incidents: run.end.incidents }),
       project: local?.origin.project ?? null,
       training: trainingJson(training),
+      record: record ?? null,
     },
     print: (out) => {
       const amount = (value: bigint) => formatMoney(value, token);
@@ -236,6 +244,7 @@ const showRun: Handler<{ payments?: boolean; metric?: string[]; csv?: boolean }>
         out.line();
         out.warningParagraph(message);
       }
+      printProvenance(out, record);
       printWorkers(out, status);
       printMetrics(out, figures, wanted.length || undefined);
       printTraining(out, training, token);
@@ -362,6 +371,7 @@ function describeStateDetail(
   // The description of an ordinary stop would only repeat the state.
   if (phase === "ended" && end?.kind === "stopped" && ended?.by === "command" && status?.left === undefined)
     return "";
+  if (phase === "ended" && end?.words === endRuleOf("succeeded").words) return "";
   if (end?.outcome === undefined && (status?.result ?? status?.left) !== undefined)
     return `. ${describeEnd({ ...status, ended })}`;
   if (end?.words) return `. ${end.words}`;
@@ -389,9 +399,17 @@ function suggestedCommandsFor(run: RunOverview, name: string): string[] {
   return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }
 
-export const show = orGroup(showRun, (context, group, ...rest) =>
+const showRunOrGroup = orGroup(showRun, (context, group, ...rest) =>
   group.lead ? showRoles(context, group) : showGroup(context, group, ...rest),
 );
+
+export const show: Handler<ShowFlags> = (context, args, options) => {
+  const [one = "", other = ""] = args;
+  if (other === "") return showRunOrGroup(context, args, options);
+  if (options.csv || options.payments)
+    throw new DekuperError("USAGE", "--csv and --payments go with one run.");
+  return compareRuns(context, [one, other], options.metric ?? []);
+};
 
 /** After a success, the snapshot is worth a line only if it is older than the result. */
 function snapshotField(
