@@ -155,7 +155,7 @@ describe("a sweep with a failure", { concurrency: 2 }, () => {
         assert.match(user.read("log"), /dekuper run .*--only-failed/);
         assert.match(
           await user.run("list"),
-          /^RUN .*\nfit +3 trials +2 done, 1 failed .*\n\nnext: dekuper show fit\n/,
+          /^RUN .*\nfit +3 trials +2 succeeded, 1 failed .*\n\nnext: dekuper show fit\n/,
         );
       },
     );

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { noProgress } from "../../../packages/provision/src/progress.ts";
-import { addDapp } from "../src/dapp.ts";
+import { addDapp, launchDapp, restartDapp } from "../src/dapp.ts";
+import { stopProcess } from "../src/processes.ts";
 import { NetworkState } from "../src/state.ts";
 
 async function linesAfterFailure(signal?: AbortSignal): Promise<string[]> {
@@ -25,4 +27,22 @@ describe("an app that is added to a running market", () => {
   it("reports nothing after Ctrl-C", async () => {
     assert.deepEqual(await linesAfterFailure(AbortSignal.abort()), []);
   });
+});
+
+it("an app that has ended is served again at its old link", async (t) => {
+  const record = { startedAt: "", accounts: {}, providers: [], processes: [], clusterDirs: [] };
+  const state = new NetworkState(
+    scratchFolder({ "local.json": JSON.stringify(record), "network.json": "{}" }),
+  );
+  const { url, server, isReady } = await launchDapp(state.networkFile, state.path("dapp.log"), "secret");
+  await isReady();
+  state.recordProcess(server);
+  await stopProcess(server);
+  t.after(() => Promise.all(state.load()?.processes.map((one) => stopProcess(one)) ?? []));
+  await restartDapp({ state, progress: noProgress, isLight: true }, url);
+  const statusWith = async (token: string) =>
+    (await fetch(new URL("/network.json", url), { headers: { authorization: `Bearer ${token}` } })).status;
+  assert.equal(await statusWith("secret"), 200);
+  assert.notEqual(await statusWith("other"), 200);
+  assert.equal(state.load()?.processes.length, 1);
 });
