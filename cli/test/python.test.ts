@@ -99,6 +99,18 @@ print(run.delete()["deleted"][0]["name"])`;
     );
   });
 
+  it("repeat a run with its arguments, and compare the two", { skip: unless("python") }, async () => {
+    await market.newConsumer();
+    await market.write("first.yaml", task("echo step 1 loss"));
+    const code = `import dekuper
+first = dekuper.run("first.yaml", [0.5])
+first.wait()
+second = dekuper.repeat(first, name="second")
+second.wait()
+print(dekuper.compare(first, second)["metrics"], [run["name"] for run in dekuper.list_runs(name="sec*")])`;
+    assert.equal(await python(code), "[{'name': 'loss', 'values': [0.5, 0.5]}] ['second']\n");
+  });
+
   it("stop the attached runs of a cancelled CI job, and no others", { skip: unless("python") }, async () => {
     for (const name of ["attached", "detached"]) await market.write(`${name}.yaml`, task("sleep 600"));
     const job = market.user.with({ env: { CI: "true" } }).python(`import dekuper
