@@ -186,6 +186,33 @@ describe("dekuper delete", () => {
     assert.deepEqual([await listedBy(user), [...storedChunks().difference(before)]], [[], []]);
   });
 
+  it("leaves a run that has resumed from the deleted one whole", async () => {
+    const { user } = await network.consumer();
+    const count = "n=$(($(cat $CHECKPOINT_DIR/n || echo 0) + 1)); echo $n | tee $CHECKPOINT_DIR/n /output/n";
+    const file = user.task("chain", `${count}; echo step $n loss 0.$n`);
+    await user.run("run", file, "--to", "first");
+    const { taskId } = await user.json<{ taskId: Hex }>("show", "chain");
+    await user.run("run", file, "--to", "second", "--resume");
+    await user.run("delete", taskId);
+    assert.match(await user.run("show", "chain"), /loss/);
+    await user.run("run", file, "--to", "third", "--resume");
+    assert.equal(user.read("third/output/n"), "3\n");
+  });
+
+  it("is not undone by the machine that launched the run, if that was off meanwhile", async () => {
+    await using run = await startCounter(network, counter("asleep"));
+    const { user, consumer } = run;
+    await run.switchOff();
+    await consumer.release(await run.record());
+    const laptop = user.otherMachine();
+    await costsOf(laptop);
+    await laptop.run("delete", "asleep");
+    assert.doesNotMatch(await user.run("list"), /not been downloaded/);
+    assert.match(await failureOf(user, "attach", "asleep"), /has deleted the run/);
+    await user.run("delete", "asleep");
+    assert.equal((await consumer.session.market.runs(consumer.session.key.account.address)).length, 1);
+  });
+
   it("deletes a managed run with its controller, and one from another machine", async () => {
     const before = storedChunks();
     const { user } = await network.consumer();

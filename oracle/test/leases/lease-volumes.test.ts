@@ -7,7 +7,12 @@ import type { ChunkStorage } from "../../src/cluster/driver.ts";
 import { LeaseVolumes } from "../../src/leases/lease-volumes.ts";
 import { StallTimeout } from "../../src/leases/progress/silence.ts";
 import { VolumeService } from "../../src/peers/volume-service.ts";
-import { uploadPinOf, volumePinPrefix } from "../../src/storage/chunks/pins.ts";
+import {
+  cachedInputsPinOf,
+  retainedInputsPinOf,
+  uploadPinOf,
+  volumePinPrefix,
+} from "../../src/storage/chunks/pins.ts";
 import { Database } from "../../src/storage/journal/database.ts";
 import type { LeaseRecord } from "../../src/storage/journal/leases.ts";
 import { VolumeStore, volumeTables } from "../../src/storage/volumes/volume-store.ts";
@@ -79,7 +84,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     const lacking = await blobs.lacks(texts.map(rootOf));
     return texts.filter((text) => !lacking.includes(rootOf(text)));
   };
-  return { blobs, volumes, service, pod, start, change, saves, onDisk };
+  return { blobs, volumes, service, leases, pod, start, change, saves, onDisk };
 }
 
 describe("the saves of a named volume at a node", () => {
@@ -186,4 +191,16 @@ describe("the saves of a named volume at a node", () => {
     await Promise.all([one.end(), two.end()]);
     deepEqual(await onDisk("old", "one", "two"), ["one", "two"]);
   });
+});
+
+it("a lease's later run caches only its own inputs, so that the earlier run's can be deleted", async (t) => {
+  const { blobs, leases } = await aNode(t);
+  const lease = { taskId: pad("0x1"), index: 0, consumer };
+  for (const text of ["patients", "code"]) {
+    await blobs.put(retainedInputsPinOf(lease), rootOf(text), toBytes(text));
+    const key = { inputs: rootOf(text), volumes: [{ id, seed, label: "0x01", folder: "inputs" }] };
+    await leases.keepInputs({ ...lease, key } as never);
+    const cached = await blobs.partsOf([cachedInputsPinOf(consumer, id, rootOf(text))]);
+    deepEqual([...cached.keys()], [rootOf(text)]);
+  }
 });

@@ -1,3 +1,4 @@
+import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../../context/handler.ts";
 import { plural } from "../../output/format.ts";
 import { printPendingDeletions } from "../../runs/deletions.ts";
@@ -15,6 +16,10 @@ export const deleteRuns: Handler = async (context, texts) => {
           signal,
           find: async (text, runs) => findRunOrGroup(await context.session(), text, runs),
           confirm: async (loss) => {
+            if (context.options.yes !== true && !context.out.isInteractive)
+              throw new DekuperError("USAGE", `${loss} Nothing was deleted.`, {
+                hint: `Fetch what you need first, or ${context.out.caller.isPython ? "pass `force=True`" : "add --yes"}.`,
+              });
             progress.clear();
             context.out.warn(loss);
             await context.confirm("Delete anyway? This cannot be undone.");

@@ -143,6 +143,20 @@ describe("a node's downloads", () => {
     intercept = undefined;
   });
 
+  it("forget one consumer's private files on request, and neither another's nor public ones", async () => {
+    const leases = [
+      leaseOf(bucket("wards"), { consumer: 7 }),
+      leaseOf(bucket("wards"), { consumer: 8 }),
+      leaseOf(file("/handbook"), { consumer: 7 }),
+    ];
+    const chunks = [];
+    for (const lease of leases) chunks.push((await fetched(lease)).index.parts);
+    await downloads.forgetPrivate(address(7));
+    const lacking = await blobs.lacks(chunks.flat());
+    assert.deepEqual([lacking, lacking.length], [chunks[0], 1]);
+    assert.deepEqual((await fetched(leases[0] as LeaseInputs)).texts, { "x/1": "/wards/1" });
+  });
+
   it("come once for all leases that want them, and stay for later ones", async () => {
     await Promise.all([1, 2].map((consumer) => fetched(leaseOf(file("/weights"), { consumer }))));
     passTime();

@@ -63,6 +63,7 @@ export async function deleteRuns(
   for (const run of runs.filter(({ phase }) => phase === "warm"))
     await (await RunHandle.of(account, run, { signal })).stop({ patienceMs: STOP_PATIENCE_MS });
   await bury(account, runs);
+  await pruneGroups(account, found);
   const ids = new Set(found.map(({ id }) => id));
   const pending = (await sendDeletions(account, { signal }))
     .map((one) => ({ ...one, runs: one.runs.filter(({ id }) => ids.has(id)) }))
@@ -110,7 +111,7 @@ async function bury(account: Account, runs: readonly InternalOverview[]): Promis
     [...records.values()],
     open.filter(({ id, isClosed }) => !isClosed && !ids.has(id)),
   );
-  for (const [{ id: runId, taskId }, { id }] of records)
+  for (const [{ id: runId, taskId, tasks }, { id }] of records)
     await account.update(id, (record) =>
       tombstoneOf(record, {
         runId,
@@ -118,13 +119,11 @@ async function bury(account: Account, runs: readonly InternalOverview[]): Promis
         group: record.trial?.sweep,
         groupId: record.trial?.sweepId,
         leases: [
-          ...leasesToDelete(record, byMachine.get(taskId) ?? []),
+          ...leasesToDelete(record, tasks, byMachine.get(taskId) ?? []),
           ...controllerLeaseOf(record, sharedControllers),
         ],
       }),
     );
-  for (const groupId of new Set([...records.values()].flatMap(({ trial }) => trial?.sweepId ?? [])))
-    await leaveGroup(account, groupId, ids);
 }
 
 /** A controller has the tasks and copies of all its runs, so it goes with the last of them. */
@@ -137,15 +136,22 @@ function controllerLeaseOf(
   return [{ node: lease.node, taskId: lease.taskId, index: lease.index, consumer: parent }];
 }
 
-/** Takes members out of their group's record. Without members, it keeps neither its templates nor its command line. */
-async function leaveGroup({ groups }: Account, groupId: string, ids: ReadonlySet<Hex>): Promise<void> {
-  await groups.update(groupId, (group) => {
-    if (group === undefined) return group;
-    const { id, kind, name, submittedAt } = group;
-    const members = group.members.filter((member) => !ids.has(member.id));
-    return members.length > 0
-      ? { ...group, members }
-      : { id, kind, name, submittedAt, origin: {}, members, templates: [] };
-  });
+/** Takes deleted members out of the records of these runs' groups. An empty group keeps no templates and no command line. */
+async function pruneGroups({ groups, host }: Account, runs: readonly InternalOverview[]): Promise<void> {
+  const ids = new Set(
+    runs.flatMap(({ record }) => record?.trial?.sweepId ?? record?.deletion?.groupId ?? []),
+  );
+  if (ids.size === 0) return;
+  const heads = await readHeads(host.store, false);
+  const deleted = new Set(heads.flatMap(({ id, deletion }) => (deletion ? id : [])));
+  for (const groupId of ids)
+    await groups.update(groupId, (group) => {
+      if (group === undefined) return group;
+      const { id, kind, name, submittedAt } = group;
+      const members = group.members.filter((member) => !deleted.has(member.id));
+      return members.length > 0
+        ? { ...group, members }
+        : { id, kind, name, submittedAt, origin: {}, members, templates: [] };
+    });
   await groups.releaseFinished();
 }

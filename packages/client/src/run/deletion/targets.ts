@@ -65,9 +65,10 @@ async function findByText(
   listed: readonly InternalOverview[],
   find: () => Promise<InternalOverview[]>,
 ): Promise<InternalOverview[]> {
-  const name = text.slice(text.indexOf("/") + 1);
-  const deleted = listed.filter(
-    ({ record }) => record?.deletion && (record.name === name || record.deletion.group === name),
+  const deleted = listed.filter(({ record, allowance }) =>
+    [record?.name, record?.deletion?.group].some(
+      (name) => record?.deletion && name && (text === name || text === `${allowance}/${name}`),
+    ),
   );
   const found = await find().catch((error: unknown) => {
     if (!isDekuperError(error, "NOT_FOUND")) throw error;
@@ -82,7 +83,7 @@ async function findByText(
   if (first === undefined || !deleted.some((run) => lastSubmittedAt(run) > newest && !isMember(run)))
     return found;
   const ids = found.map(({ id }) => shortIdOf(id));
-  throw new DekuperError("USAGE", `The newest run called ${name} is deleted already.`, {
+  throw new DekuperError("USAGE", `The newest run called ${text} is deleted already.`, {
     details: { run: first.id },
     hint: `To delete the one before it, give its id: ${ids.join(" ")}`,
   });

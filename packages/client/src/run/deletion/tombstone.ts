@@ -5,7 +5,8 @@
  */
 
 import { DekuperError, jobRefOf } from "@dekuper/protocol";
-import type { NodeLeaseRef } from "../../model/run.ts";
+import type { RunSummary } from "../../chain/runs.ts";
+import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
 import { newRecord } from "../phase.ts";
 import {
   type Deletion,
@@ -16,26 +17,33 @@ import {
   runOf,
 } from "../record.ts";
 
-/** Returns a run's leases at all its providers. `heads` must include the other runs of its kept machine. */
-export function leasesToDelete(record: RunRecord, heads: readonly RecordHead[]): LeaseToDelete[] {
+/**
+ * Returns a run's leases at all its providers. Only its `orders` on the chain have those of a move that was called off.
+ * `heads` must include the other runs of its kept machine.
+ */
+export function leasesToDelete(
+  record: RunRecord,
+  orders: readonly Pick<RunSummary, "leases">[],
+  heads: readonly RecordHead[],
+): LeaseToDelete[] {
   const { run, foreign, consumer, round = 1 } = record;
-  const refOf = ({ node, taskId, index }: NodeLeaseRef) => ({ node, taskId, index, consumer });
-  if (run === undefined) return (foreign?.leases ?? []).map(refOf);
-  const all = [...(run.former ?? []), ...run.leases];
-  const reused = run.rerun?.taskId;
+  const recorded = run ? [...(run.former ?? []), ...run.leases] : (foreign?.leases ?? []);
+  const all = [...orders.flatMap(({ leases }) => leases), ...recorded];
+  const leases: (NodeLeaseRef & { readonly provider?: string })[] = [
+    ...new Map(all.map((lease) => [leaseKey(lease), lease])).values(),
+  ];
+  const reused = run?.rerun?.taskId;
   const reruns = heads.filter(
-    (head) => head.taskId === run.taskId && head.rerun?.taskId === reused && (head.round ?? 1) <= round,
+    (head) => head.taskId === run?.taskId && head.rerun?.taskId === reused && (head.round ?? 1) <= round,
   );
-  // A kept machine's earlier leases are those of the runs before this one.
-  const since = Math.max(
-    0,
-    all.findIndex(({ taskId }) => taskId === reused),
-  );
-  return all.slice(since).map((lease) => ({
-    ...refOf(lease),
-    provider: lease.provider,
-    round: lease.job ?? (lease.taskId === reused ? reruns.length + 1 : 1),
-  }));
+  // A kept machine's earlier orders are those of the runs before this one.
+  const earlier = run && reused ? run.orders.slice(0, run.orders.indexOf(reused)) : [];
+  return leases
+    .filter(({ taskId }) => !earlier.includes(taskId))
+    .map(({ node, taskId, index, job, provider }) => ({
+      ...{ node, taskId, index, consumer, provider },
+      round: run && (job ?? (taskId === reused ? reruns.length + 1 : 1)),
+    }));
 }
 
 export function tombstoneOf(record: RunRecord, deletion: Deletion): RunRecord {
