@@ -213,6 +213,35 @@ describe("dekuper delete", () => {
     assert.equal((await consumer.session.market.runs(consumer.session.key.account.address)).length, 1);
   });
 
+  it("deletes with a key that was replaced, and for an allowance, but not for its parent", async () => {
+    const before = storedChunks();
+    const { user: owner, session } = await network.consumer();
+    // A local market's own key cannot be replaced.
+    owner.write({ "market/network.json": JSON.stringify(session.market.network) });
+    await owner.run("account", "key", "--export", owner.path("key"));
+    const user = owner.otherMachine().with({ env: { DEKUPER_NETWORK: owner.path("market/network.json") } });
+    await user.run("account", "key", "--import", owner.path("key"));
+    await user.run("allowance", "give", "ada", "5", "--export", "ada.key");
+    const ada = owner.otherMachine().with({ env: { DEKUPER_KEY: user.path("ada.key") } });
+    await Promise.all([user, ada].map((one) => one.run("run", one.task("check", "echo 1 > /output/one"))));
+    const { taskId } = await user.json<{ taskId: Hex }>("show", "check");
+    assert.match(await failureOf(ada, "delete", taskId, "--yes"), /belongs to the account/);
+    await user.run("account", "key", "--rotate");
+    assert.equal((await user.json<DeletionReport>("delete", "check", "ada/check")).deleted.length, 2);
+    assert.deepEqual([...storedChunks().difference(before)], []);
+  });
+
+  it("lets a program delete a run that it has just stopped", async () => {
+    const before = storedChunks();
+    const { user, session } = await network.consumer();
+    const run = await session.dekuper.run(user.path(user.task("brief", HOLD)), { to: user.path("got") });
+    await run.stop();
+    await session.dekuper.delete(run.id, { force: true });
+    await until("the confirmation", async () => (await session.dekuper.retryDeletions()).length === 0);
+    await assert.rejects(run.overview(), /was deleted on/);
+    assert.deepEqual([...storedChunks().difference(before)], []);
+  });
+
   it("deletes a managed run with its controller, and one from another machine", async () => {
     const before = storedChunks();
     const { user } = await network.consumer();
