@@ -59,7 +59,6 @@ export const launchCommands: readonly CommandDefinition[] = [
       "dekuper run --gpu H100:2 -- torchrun train.py",
       "dekuper run train.py --gpu 1 --name baseline -- --lr 0.1",
       "dekuper run task.yaml --resume --detach",
-      "dekuper run task.yaml -- optimizer.lr=0.01",
     ],
     options: [...runOptions, commandsOption],
     more: "Dekuper uploads your repository, installs its packages, and runs a command in the folder where you are. For a script such as train.py, it also chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
