@@ -101,6 +101,20 @@ describe("this machine's copies", () => {
     );
   });
 
+  it("expire without reading the records of older runs that have none", async (t) => {
+    const { account, add, expire, copies } = await machine(t);
+    for (const number of [1, 2]) await add(number, "succeeded");
+    await copies.clear(await copies.list());
+    await add(3, "stopped");
+    await add(4, "succeeded");
+    await copies.clear([{ id: idOf(4) }]);
+    const all = t.mock.method(account.host.store, "all");
+    const load = t.mock.method(account.host.store, "load");
+    deepEqual(await expire(23), ["3", "3"]);
+    deepEqual(new Set(load.mock.calls.map((call) => call.arguments[0])), new Set([idOf(4), idOf(3)]));
+    equal(all.mock.callCount(), 0);
+  });
+
   it("stay as long as nobody was told", async (t) => {
     const { add, expire, copies, began } = await machine(t);
     await add(1, "stopped");
