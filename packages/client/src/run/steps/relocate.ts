@@ -22,6 +22,7 @@ import { withoutRefusedNodes } from "../consent/at-order.ts";
 import { withSharingOf } from "../machines/shared-gpu.ts";
 import { fetchControllerCopies } from "../managed/held.ts";
 import { type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
+import { loadSelectedRecords, type RecordSelector } from "../record-heads.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { emitMessage, MIN_SEARCH_SECONDS, orderOptionsFor, type StepContext } from "./context.ts";
@@ -78,9 +79,10 @@ async function prepareRelocation(
 
 /** Refuses to order a new provider if the user started another run of this name while this one appeared to have ended. */
 async function requireNoNewerRun({ account, record }: StepContext): Promise<void> {
-  const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
-    name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
-  const known = new Set((await account.records()).map(({ id }) => id));
+  const isRival = ({ terms, reuses }: RunRecord) => terms && !terms.isAdded && reuses === undefined;
+  const namesakes: RecordSelector = (heads) =>
+    heads.filter(({ name, createdAt }) => name === record.name && createdAt > record.createdAt);
+  const known = new Set((await account.recent(namesakes)).map(({ id }) => id));
   const hasTakenOver = async (other: RunRecord): Promise<boolean> => {
     // The user may have replaced the key since this process started, so only the record can tell.
     if (!known.has(other.id))
@@ -88,7 +90,7 @@ async function requireNoNewerRun({ account, record }: StepContext): Promise<void
     const { isActive, tasks } = await account.overview(other);
     return isActive || tasks.length > 0;
   };
-  for (const other of (await account.host.store.all(false)).filter(isNewer)) {
+  for (const other of (await loadSelectedRecords(account.host.store, false, namesakes)).filter(isRival)) {
     if (await hasTakenOver(other))
       throw new DekuperError(
         "RUN_EXISTS",
