@@ -4,6 +4,7 @@ import { connect, type NodeDekuper } from "@dekuper/client/node";
 import type { Network } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { admitConsumers } from "../../devnet/market/src/admission.ts";
+import { mineEverySecond, rpc } from "../../devnet/market/src/chain.ts";
 import { resultName } from "../../packages/client/src/node/host/files.ts";
 import { fullAccountOf } from "../../packages/client/src/run/account-view.ts";
 import { type TestAccount, type TestChain, testChainAt } from "../../packages/client/test/chain.ts";
@@ -42,7 +43,10 @@ export async function historyOf(market: TestMarket, count: number): Promise<Hist
   if (real?.run === undefined || real.folder === undefined) throw new Error("The run has left no record.");
   const { name, run, createdAt } = real;
   say(`ordering ${count} runs`);
+  const [rpcUrl = ""] = user.network.rpcUrls;
+  await rpc(rpcUrl, "evm_setAutomine", [true]);
   const orders = await addEarlierRuns(chain, user.account, count - 1, name);
+  await mineEverySecond(rpcUrl);
   say(`saving ${count} records and results`);
   for (const [at, { taskId, order }] of orders.entries()) {
     const folder = user.project.path(resultName({ name, taskId }));
@@ -74,6 +78,7 @@ async function aUser(
     template: "batch",
     storage: "64Mi",
   });
+  project.write({ "job.sh": "echo step 1 loss 0.5 | tee result.txt\n" });
   project.task("live", "sleep 600", { inputs: ["."] });
   return { network, account, project };
 }

@@ -1,41 +1,71 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Network } from "@dekuper/protocol";
-import type { BrowserContext, Locator, Page } from "playwright-core";
+import type { BrowserContext } from "playwright-core";
 import { bytesToHex } from "viem";
 import { launchHeadlessShell, newProfile, signedIn } from "../../frontend/test/browser.ts";
 import { serveDapp } from "../../frontend/test/dapp-server.ts";
+import { smallTask } from "../../test/kit/tasks.ts";
 import type { History } from "./accounts.ts";
 import type { Probe } from "./probe.ts";
 
-const main = (page: Page): Locator => page.locator("main");
+interface Visit {
+  /** RUN, ADDRESS and TASK stand for the real run's id, the account, and a link's task file. */
+  readonly path: string;
+  /** A selector for what appears once the page has its data. */
+  readonly shows: string;
+  /** Opens it in a browser that has only the key. */
+  readonly isFirst?: boolean;
+  /** How long the tab then stays open, in seconds. */
+  readonly stays?: number;
+}
 
-/** Each page, with what shows that its data has arrived. */
-const PAGES: Readonly<Record<string, (page: Page) => Locator>> = {
-  "/": (page) => main(page).getByText("H100"),
-  "/submit": (page) => page.locator("button", { hasText: /^Run for/ }),
-  "/runs": (page) => page.locator("article"),
-  "/runs/RUN": (page) => page.locator("h2", { hasText: /^Succeeded$/ }),
-  "/account": (page) => main(page).locator("tbody tr"),
-  "/accounts/ADDRESS": (page) => main(page).locator("tbody tr"),
-};
+const VISITS: readonly Visit[] = [
+  { path: "/runs", shows: "article", isFirst: true },
+  { path: "/runs", shows: "article" },
+  { path: "/runs", shows: "article", stays: 5 },
+  { path: "/runs/RUN", shows: "h2:text-is('Succeeded')" },
+  { path: "/", shows: "main :text('H100')" },
+  { path: "/submit#TASK", shows: "button:has-text('Run for')" },
+  { path: "/account", shows: "main li:has-text('including reserved')" },
+  { path: "/accounts/ADDRESS", shows: "main tbody tr" },
+  { path: "/network", shows: "main a[href^='/tasks/']" },
+];
+const TASK_LINK = `${new URLSearchParams({ "task.yaml": JSON.stringify(smallTask("small", "true")) })}`;
 
-/** Serves the app, and returns probes that open a page in a new tab. Each user has one profile, which starts with only the key. */
+const labelOf = ({ path, isFirst, stays }: Visit): string =>
+  `App: \`${path}\`${isFirst ? " in a new browser" : ""}${stays ? `, and ${stays} s more` : ""}`;
+
+/** Serves the app, and returns probes that open a page in a new tab of the user's browser. */
 export async function pageProbes(stack: AsyncDisposableStack, network: Network): Promise<Probe[]> {
   const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
   const browser = stack.use(await launchHeadlessShell());
-  const profiles = new Map<History, Promise<BrowserContext>>();
-  const profileOf = (history: History): Promise<BrowserContext> =>
-    profiles.getOrInsertComputed(history, ({ account }) =>
-      newProfile(browser, signedIn(url, network, bytesToHex(account.key.reveal()))),
+  const profiles = new Map<History, BrowserContext>();
+  const profileOf = async (history: History, isNew = false): Promise<BrowserContext> => {
+    const known = profiles.get(history);
+    if (known !== undefined && !isNew) return known;
+    await known?.close();
+    const profile = await newProfile(
+      browser,
+      signedIn(url, network, bytesToHex(history.account.key.reveal())),
     );
-  return Object.entries(PAGES).map(([path, dataOf]) => ({
-    label: `App: \`${path}\``,
+    profiles.set(history, profile);
+    return profile;
+  };
+  return VISITS.map((visit) => ({
+    label: labelOf(visit),
     measure: async (history) => {
-      await using page = await (await profileOf(history)).newPage();
+      const { real, account } = history;
+      const path = visit.path
+        .replace("RUN", real.id)
+        .replace("ADDRESS", account.address)
+        .replace("TASK", TASK_LINK);
+      await using page = await (await profileOf(history, visit.isFirst)).newPage();
       const session = await page.context().newCDPSession(page);
       await session.send("Performance.enable", { timeDomain: "threadTicks" });
       const startedAt = performance.now();
-      await page.goto(url + path.replace("RUN", history.real.id).replace("ADDRESS", history.account.address));
-      await dataOf(page).first().waitFor();
+      await page.goto(url + path);
+      await page.locator(visit.shows).first().waitFor();
+      await sleep(1000 * (visit.stays ?? 0));
       const wall = performance.now() - startedAt;
       const { metrics } = await session.send("Performance.getMetrics");
       return { wall, cpu: 1000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN) };

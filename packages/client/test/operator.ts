@@ -54,8 +54,8 @@ export async function registerNode(chain: TestChain, owner: Address, offer: Node
       change: { expiry?: number; index?: number; nonce?: bigint | undefined } = {},
     ) => {
       // The head of a chain that mines on demand may be minutes old.
-      const next = await account.market.publicClient.getBlock({ blockTag: "pending" });
-      const expiry = change.expiry ?? Number(next.timestamp) + 60;
+      const next = () => account.market.publicClient.getBlock({ blockTag: "pending" });
+      const expiry = change.expiry ?? Number((await next()).timestamp) + 60;
       const terms = {
         taskId,
         index: change.index ?? 0,
