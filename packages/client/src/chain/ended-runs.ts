@@ -5,7 +5,7 @@ import { readHead } from "./head.ts";
 import type { LogStore } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
 import { isOver, type RunSummary } from "./runs.ts";
-import { readRuns, readRunsOf } from "./task-book.ts";
+import { PAGE_SIZE, readRuns, readRunsOf } from "./task-book.ts";
 
 /** An account's runs as of one block, oldest first. For a run that had not ended by then, only the id is stored. */
 interface CachedRuns<Run = RunSummary> {
@@ -22,11 +22,15 @@ export type StoredRun = WithStringAmounts<Omit<RunSummary, "leases">> & {
 /** Saving the cache costs an RPC request, so it is only saved once this many more runs have ended. */
 const SAVE_EVERY_RUNS = 16;
 
+const nameOf = (consumer: Address): string => `runs-${consumer.toLowerCase()}`;
+
 /** Reads an account's runs and caches those that have ended, which cannot change. A reorg invalidates the cache. */
 export class EndedRunsCache {
   readonly #access: ChainAccess;
   readonly #store: LogStore | undefined;
-  readonly #known = new Map<Address, CachedRuns | undefined>();
+  readonly #known = new Map<Address, Promise<CachedRuns | undefined>>();
+  /** The reads of long histories that have no cache yet. */
+  readonly #filling = new Map<Address, Promise<RunSummary[]>>();
 
   constructor(access: ChainAccess, store?: LogStore) {
     this.#access = access;
@@ -35,30 +39,49 @@ export class EndedRunsCache {
 
   /** Returns all runs, oldest first. Throws the same errors as `readRunsOf`. */
   async read(consumer: Address): Promise<RunSummary[]> {
-    const name = `runs-${consumer.toLowerCase()}`;
-    if (!this.#known.has(consumer))
-      this.#known.set(consumer, decodeCache(await this.#store?.load(name).catch(() => undefined)));
-    const known = this.#known.get(consumer);
+    const known = await this.#cached(consumer);
     const updated = known && (await this.#update(consumer, known));
-    if (updated === undefined) this.#known.set(consumer, undefined);
-    const runs = updated ?? (await readRunsOf(this.#access, consumer));
-    const before = (updated && known?.runs.filter((run) => typeof run !== "string").length) ?? 0;
+    if (updated !== undefined) return this.#keep(consumer, updated, known);
+    if (known !== undefined) this.#known.set(consumer, Promise.resolve(undefined));
+    const oldest = await readRunsOf(this.#access, consumer, undefined, 0, PAGE_SIZE);
+    if (oldest.length < PAGE_SIZE) return this.#keep(consumer, oldest);
+    // A page asks for the runs several times at once. One of those calls reads a long history, and the others its cache.
+    const other = this.#filling.get(consumer);
+    if (other !== undefined) return other.then(() => this.read(consumer));
+    const filling = readRunsOf(this.#access, consumer, undefined, oldest.length)
+      .then((later) => this.#keep(consumer, [...oldest, ...later]))
+      .finally(() => this.#filling.delete(consumer));
+    this.#filling.set(consumer, filling);
+    return filling;
+  }
+
+  /** Like `read`, as of a block. It uses the cache unless that is newer. */
+  async readAt(consumer: Address, blockNumber: bigint): Promise<RunSummary[]> {
+    const known = await this.#cached(consumer);
+    const isUsable = known !== undefined && BigInt(known.block.number) <= blockNumber;
+    const updated = isUsable ? await this.#update(consumer, known, blockNumber) : undefined;
+    return updated ?? readRunsOf(this.#access, consumer, blockNumber);
+  }
+
+  /** Loads the stored cache once, however many callers wait for it. */
+  #cached(consumer: Address): Promise<CachedRuns | undefined> {
+    const load = async () => decodeCache(await this.#store?.load(nameOf(consumer)).catch(() => undefined));
+    const known = this.#known.get(consumer) ?? load();
+    this.#known.set(consumer, known);
+    return known;
+  }
+
+  /** Caches the runs if enough have ended since `known`, and returns them. */
+  async #keep(consumer: Address, runs: RunSummary[], known?: CachedRuns): Promise<RunSummary[]> {
+    const before = known?.runs.filter((run) => typeof run !== "string").length ?? 0;
     if (runs.filter(isOver).length < before + SAVE_EVERY_RUNS) return runs;
     // This block is read after the runs, so they stay valid for as long as it is on the chain.
     const { number, hash } = await readHead(this.#access);
     const ended = runs.map((run) => (isOver(run) ? run : run.taskId));
     const next: CachedRuns = { version: 1, block: { number: toHex(number), hash }, runs: ended };
-    this.#known.set(consumer, next);
-    await this.#store?.save(name, stringifyWithBigints(next)).catch(() => undefined); // a failed save only slows the next read
+    this.#known.set(consumer, Promise.resolve(next));
+    await this.#store?.save(nameOf(consumer), stringifyWithBigints(next)).catch(() => undefined); // a failed save only slows the next read
     return runs;
-  }
-
-  /** Like `read`, as of a block. It uses the cache if that is loaded and not newer. */
-  async readAt(consumer: Address, blockNumber: bigint): Promise<RunSummary[]> {
-    const known = this.#known.get(consumer);
-    const isUsable = known !== undefined && BigInt(known.block.number) <= blockNumber;
-    const updated = isUsable ? await this.#update(consumer, known, blockNumber) : undefined;
-    return updated ?? readRunsOf(this.#access, consumer, blockNumber);
   }
 
   /** Brings the cached runs up to date. Returns undefined if the cache's block is no longer on the chain. */

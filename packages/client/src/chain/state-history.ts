@@ -16,7 +16,7 @@ import {
 } from "./logs.ts";
 import { lockedForRuns, type RunSummary } from "./runs.ts";
 import { isWithdrawalToSelf, makeStatement, type Period, type Statement } from "./statement.ts";
-import { readRuns, readRunsOf } from "./task-book.ts";
+import { readRuns } from "./task-book.ts";
 
 /** Maximum number of task ids in one filter. */
 const MAX_IDS_PER_FILTER = 500;
@@ -143,7 +143,7 @@ export class StateHistory implements History {
       client.readContract({ ...this.escrow, functionName: "balanceOf", args: [account], blockNumber }),
       client.readContract({ ...registry, functionName: "feeRecipient" }),
     ]);
-    const runs = known ?? (await readRunsOf(this.access, account, blockNumber));
+    const runs = known ?? (await this.ended.readAt(account, blockNumber));
     return { block, runs, balance: free + lockedForRuns(runs), feeRecipient };
   }
 

@@ -24,14 +24,18 @@ type ContractRun = ContractFunctionReturnType<typeof abi, "view", "run">[0];
 /** The value of the TaskBook contract's `Stage` enum for a lease that is over. */
 const STAGE_OVER = 0;
 /** Number of runs to read per call. Reading a run with one lease takes about 25,000 gas. */
-const PAGE_SIZE = 256;
+export const PAGE_SIZE = 256;
 
-/** Reads a consumer's runs from contract state, oldest first, omitting the first `skipped`. Throws viem's errors. */
+/**
+ * Reads a consumer's runs from contract state, oldest first, omitting the first `skipped`. It stops after the page that
+ * reaches `enough`. Throws viem's errors.
+ */
 export async function readRunsOf(
   { client, network }: ChainAccess,
   consumer: Address,
   blockNumber?: bigint,
   skipped = 0,
+  enough = Number.POSITIVE_INFINITY,
 ): Promise<RunSummary[]> {
   const book = {
     address: network.deployment.taskRegistry,
@@ -45,7 +49,7 @@ export async function readRunsOf(
       const args = [consumer, BigInt(skipped + runs.length), BigInt(page)] as const;
       const [found, time] = await client.readContract({ ...book, args });
       runs.push(...found.map((run) => summaryOf(run, Number(time))));
-      if (found.length < page) return runs;
+      if (found.length < page || runs.length >= enough) return runs;
     } catch (cause) {
       // Runs with many leases can exceed the RPC's gas limit for a call, so retry with a smaller page.
       if (page === 1 || !isRpcRefusal(cause)) throw cause;

@@ -7,7 +7,9 @@ import { createMarket } from "@dekuper/client";
 import { connect, runFolder } from "@dekuper/client/node";
 import { taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
+import { addEarlierRuns } from "../../../../bench/earlier-runs.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { PAGE_SIZE } from "../../src/chain/task-book.ts";
 import { logFolder } from "../../src/node/log-folder.ts";
 import { fullAccountOf } from "../../src/run/account-view.ts";
 import { newRecord } from "../../src/run/phase.ts";
@@ -58,6 +60,21 @@ describe("the orders of an account", () => {
     equal((await open().runs(address)).at(-2)?.state, "running");
     writeFileSync(file, readFileSync(file, "utf8").replace(/"paid":"\d+"/, '"paid":"soon"'));
     await same();
+  });
+
+  it("are read from the chain once, and from the store once, if several callers ask at the same time", async (t) => {
+    const account = await chain.account({ balance: 100 });
+    await addEarlierRuns(chain, account, PAGE_SIZE + 10);
+    const logStore = logFolder(scratchFolder());
+    const [load, save] = [t.mock.method(logStore, "load"), t.mock.method(logStore, "save")];
+    for (const _ of ["without a cache", "with it"]) {
+      const market = createMarket({ network, logStore });
+      const lists = await Promise.all([1, 2, 3].map(() => market.runs(account.address)));
+      for (const runs of lists) equal(new Set(runs.map(({ taskId }) => taskId)).size, PAGE_SIZE + 10);
+    }
+    const countOf = ({ mock }: typeof load | typeof save) =>
+      mock.calls.filter((call) => call.arguments[0].startsWith("runs-")).length;
+    deepEqual([countOf(load), countOf(save)], [2, 1]);
   });
 });
 
