@@ -64,7 +64,8 @@ export async function readLegacyRecords(registry: Address): Promise<(RunRecord |
 
 /** Returns why a run was stopped, if an older Dekuper version recorded the reason in this browser. */
 export function legacyEndReasonOf(taskId: Hex): EndReason | undefined {
-  const { reason, by } = tryParseJson<Partial<EndReason>>(readText(`dekuper.ended.${taskId}`) ?? "") ?? {};
+  // Each poll asks about every order, and a failed parse costs a stack trace.
+  const { reason, by } = tryParseJson<Partial<EndReason>>(readText(`dekuper.ended.${taskId}`) ?? "{}") ?? {};
   return typeof reason === "string" ? { reason, ...(typeof by === "string" && { by }) } : undefined;
 }
 
