@@ -37,6 +37,7 @@ import {
   type SortOrder,
   sortMetricOf,
 } from "./listing.ts";
+import { PendingDeletions } from "./pending-deletions.tsx";
 import { RunRow, SweepRow } from "./run-row.tsx";
 import styles from "./runs.module.css";
 import { SweepSummary } from "./sweep-summary.tsx";
@@ -80,6 +81,7 @@ function Runs() {
   return (
     <div className="stack">
       <KeyBackupReminder />
+      <PendingDeletions />
       <PendingOrders runs={data} />
       <RunList all={data} token={token} />
     </div>
