@@ -49,6 +49,16 @@ describe("an order that is newer than its run's record", () => {
     );
   }
 
+  it("keeps its overview from poll to poll only once it is over", () => {
+    const tasks = [order(taskId), { ...order(otherId), state: "completed" }] as never;
+    const poll = () => overviewsOf([{ key, consumer, tasks }], [], new Map(), 101);
+    const [before, after] = [poll(), poll()];
+    assert.deepEqual(
+      after.map((one, at) => one === before[at]),
+      [false, true],
+    );
+  });
+
   it("is no second run, if it is the first order", () => {
     assert.deepEqual(listed([order(taskId)], controller), ["night hiring"]);
     assert.deepEqual(listed([order(taskId)], {}), ["night hiring"]);
