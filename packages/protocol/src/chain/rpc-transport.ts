@@ -1,4 +1,12 @@
-import { createTransport, type Hex, http, keccak256, type Transport } from "viem";
+import {
+  createTransport,
+  type Hex,
+  http,
+  keccak256,
+  ResponseBodyTooLargeError,
+  RpcRequestError,
+  type Transport,
+} from "viem";
 import type { Lab } from "./deployment.ts";
 import { followingFetch } from "./lab-updates.ts";
 import { rpcFaultOf, rpcWordsOf } from "./rpc-faults.ts";
@@ -30,6 +38,7 @@ const BATCH_SIZE = 10;
 const INITIAL_BACKOFF_MS = 200;
 const MAX_BACKOFF_MS = 4_000;
 const FAILURE_COOLDOWN_MS = 30_000;
+const TOO_MANY_LOGS = { code: -32_005, message: "these blocks have too many logs for one response" };
 const DUPLICATE_TRANSACTION_PATTERN = /already known|already imported|known transaction|already exists/i;
 
 /**
@@ -41,12 +50,24 @@ export function rpcTransport(urls: readonly string[], options: RpcOptions): Tran
   const fetchFn = followingFetch(options.lab);
   const endpoints = urls.map((url): RpcEndpoint => {
     const { request } = http(url, { batch, fetchFn, retryCount: 0, timeout: options.timeoutMs })({});
-    return { request, restsUntil: 0 };
+    return { request: refusingOversizedLogs(request, url), restsUntil: 0 };
   });
   const request = (call: RpcCall) => callWithFailover(endpoints, call, options);
   return () =>
     createTransport({ key: "rpc", name: "RPC", type: "rpc", request: request as never, retryCount: 0 });
 }
+
+/**
+ * Makes logs that exceed viem's limit for a response look like an RPC's own refusal, upon which readers ask for fewer blocks.
+ * The other calls of that batch may have been served, so their outcome stays unknown.
+ */
+const refusingOversizedLogs =
+  (request: RpcEndpoint["request"], url: string): RpcEndpoint["request"] =>
+  (call) =>
+    request(call).catch((error: unknown) => {
+      if (call.method !== "eth_getLogs" || !(error instanceof ResponseBodyTooLargeError)) throw error;
+      throw new RpcRequestError({ body: { ...call }, url, error: TOO_MANY_LOGS });
+    });
 
 async function callWithFailover(
   endpoints: readonly RpcEndpoint[],
