@@ -22,15 +22,9 @@ export interface History {
   readonly project: Project;
   /** The run that a provider really ran. The others are its copies. */
   readonly real: { readonly id: Hex; readonly folder: string };
-  /** The id of one of the copies. */
-  readonly copyId: Hex;
 }
 
-export const connectAs = ({
-  network,
-  account,
-  project,
-}: Omit<History, "real" | "copyId">): Promise<NodeDekuper> =>
+export const connectAs = ({ network, account, project }: Omit<History, "real">): Promise<NodeDekuper> =>
   connect({ network, key: account.key, stateFolder: project.stateDir });
 
 /** Makes a user with `count` ended runs. Each copy has an order of its own on the chain, a record, and a result folder. */
@@ -57,14 +51,10 @@ export async function historyOf(market: TestMarket, count: number): Promise<Hist
       run: { ...run, taskId, orders: [taskId], order, leases },
     });
   }
-  return { ...user, real: { id: run.taskId, folder: real.folder }, copyId: orders[0]?.taskId ?? run.taskId };
+  return { ...user, real: { id: run.taskId, folder: real.folder } };
 }
 
-async function aUser(
-  market: TestMarket,
-  chain: TestChain,
-  name: string,
-): Promise<Omit<History, "real" | "copyId">> {
+async function aUser(market: TestMarket, chain: TestChain, name: string): Promise<Omit<History, "real">> {
   const { network } = chain;
   const account = await chain.account({ balance: 100 });
   await admitConsumers(market.state, [account.address]);

@@ -23,6 +23,7 @@ const COMMANDS = [
   "cp job.sh live:copy.sh",
   "extend live 1m",
   "stop live",
+  "delete live",
   "volume list",
   "copies list",
   "account show",

@@ -31,7 +31,7 @@ export async function measureHistory(runs = 10_000, rounds = 3): Promise<Report>
       many.cpu,
     ]),
   );
-  const method = `Both accounts use one light market. Their runs are copies of one real run, with the same name, and each has its own order, record and result folder in one project. Medians of ${rounds}, in turns; the first round also fills the caches. A page is timed in a new tab until it shows its data, in a browser that got only the key. CPU time is that of the caller or of the page's main thread, without the chain, the provider and the background supervisor.`;
+  const method = `Both accounts use one light market. Their runs are copies of one real run, with the same name, and each has its own order, record and result folder in one project. Medians of ${rounds}, in turns; the first round also fills the caches. \`market show\` and \`/network\` are about the market, so both columns have all its tasks. A page is timed in a new tab until it shows its data, in a browser that got only the key. CPU time is that of the caller or of the page's main thread, without the chain, the provider and the background supervisor.`;
   const figures = Object.fromEntries(rows.map(({ label, ...costs }) => [label.replaceAll("`", ""), costs]));
   return { figures, section: { title: "Commands, calls and pages after many runs", table, method } };
 }

@@ -82,6 +82,10 @@ test("lab/chain weighs two idle hours of a lab's chain, and restores them", asyn
   assertMeasured(day, ["diskMb", "backupMb", "restoreSeconds"]);
 });
 
-test("chain/history compares the commands of two accounts", { skip: unlessFull }, async () => {
-  assertMeasured((await bench("chain/history", "--runs", "200")) as never, ["show small", "list"]);
+test("chain/history compares the commands, calls and pages of two accounts", {
+  skip: unlessFull,
+}, async () => {
+  const rows = await bench("chain/history", "--runs", "200", "--rounds", "2");
+  for (const label of ["dekuper list", "SDK: list()", "Python: find(RUN).fetch()", "App: /runs"])
+    for (const side of ["few", "many"]) assertMeasured(rows[label]?.[side] as never, ["wall", "cpu"]);
 });
