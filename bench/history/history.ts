@@ -9,7 +9,7 @@ import { SDK_PROBES } from "./sdk.ts";
 const FEW_RUNS = 10;
 
 /** Times the commands, the calls of both SDKs and the app's pages for an account with `runs` ended runs, and for one with few. */
-export async function measureHistory(runs = 10_000, rounds = 3): Promise<Report> {
+export async function measureHistory(runs = 10_000, rounds = 2): Promise<Report> {
   await using stack = new AsyncDisposableStack();
   const market = stack.use(await openLocalMarket({ mode: "light", providers: 1 }));
   const histories = [await historyOf(market, FEW_RUNS), await historyOf(market, runs)] as const;
@@ -31,7 +31,7 @@ export async function measureHistory(runs = 10_000, rounds = 3): Promise<Report>
       many.cpu,
     ]),
   );
-  const method = `Both accounts use one light market. Their runs are copies of one real run, with the same name, and each has its own order, record and result folder in one project. Medians of ${rounds}, in turns; the first round also fills the caches. \`market show\` and \`/network\` are about the market, so both columns have all its tasks. A page is timed in a new tab until it shows its data, in a browser that got only the key. CPU time is that of the caller or of the page's main thread, without the chain, the provider and the background supervisor.`;
+  const method = `Both accounts use one light market. Their runs are copies of one real run, with the same name, and each has its own order, record and result folder in one project. Each figure is the lower median of ${rounds} rounds, in turns; the first round also fills the caches. \`market show\` and \`/network\` are about the market, so both columns have all its tasks. A page is timed in a new tab until it shows its data, in a browser that got only the key. CPU time is that of the caller or of the page's main thread, without the chain, the provider and the background supervisor.`;
   const figures = Object.fromEntries(rows.map(({ label, ...costs }) => [label.replaceAll("`", ""), costs]));
   return { figures, section: { title: "Commands, calls and pages after many runs", table, method } };
 }
