@@ -112,6 +112,7 @@ export const marketSuites: readonly Suite[] = [
       failures: { tier: "ci" },
       torch: { tier: "ci" },
       conditions: { needs: lightPods },
+      deleting: { needs: isolatedLightPods },
       sharing: { needs: [...isolatedLightPods, "light-torch"] },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
@@ -219,7 +220,7 @@ export const marketSuites: readonly Suite[] = [
   ),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods },
-    { benches: { needs: [...realPods, "geth"] } },
+    { benches: { needs: [...realPods, "geth", "light", "chromium"] } },
   ),
   nodeTests({
     group: "integration",
