@@ -166,7 +166,10 @@ export const marketSuites: readonly Suite[] = [
   }),
   eachFile(
     { group: "app", files: ["frontend/test/light/*.test.ts"], needs: [...lightPods, "chromium"] },
-    { recipe: { needs: [...isolatedLightPods, "light-torch", "chromium"] } },
+    {
+      recipe: { needs: [...isolatedLightPods, "light-torch", "chromium"] },
+      record: { needs: [...isolatedLightPods, "light-torch", "chromium"] },
+    },
   ),
   eachFile({ group: "histories", files: ["test/histories/*.test.ts"], needs: [...realPods, "chromium"] }),
   eachFile(

@@ -1,3 +1,4 @@
+import { inputOfDownload } from "@dekuper/client/internal/runs";
 import { withoutMaskingVariables } from "@dekuper/client/internal/tasks";
 import { withoutInstaller } from "@dekuper/project/command";
 import { formatMiB, formatStopSignal, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
@@ -31,15 +32,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     setup: withoutInstaller(setup),
     command: command.length === 3 && command[0] === "sh" && command[1] === "-c" ? command[2] : command,
     env: Object.keys(env).length > 0 ? env : undefined,
-    inputs: remoteInputs
-      ?.filter((input) => !needsLinks(input))
-      .map(({ from, to, select, split }) => ({
-        from: select?.path ? `${from}/${select.path}` : from,
-        to,
-        include: select?.include,
-        exclude: select?.exclude,
-        ...(split !== undefined && { split: true }),
-      })),
+    inputs: remoteInputs?.filter((input) => !needsLinks(input)).map(inputOfDownload),
     volumes:
       spec.volumes && Object.fromEntries(spec.volumes.map((volume, at) => [volume, spec.mounts?.[at]])),
     network,

@@ -57,6 +57,7 @@ export {
   machineFactsOf,
   SECRET_VALUE,
 } from "../run/provenance/describe.ts";
+export { inputOfDownload } from "../run/provenance/written-task.ts";
 export { belongsToProject } from "../run/saved-work.ts";
 export { isConcealed } from "../run/secrets.ts";
 export { describeExpectedCapacity, describeWait } from "../run/waiting.ts";
