@@ -56,7 +56,7 @@ export function blocksOf(path: string): Block[] {
 
 /** Returns the README's examples. `start.test.ts` runs the first, `test/cases` the second, and `readme.slow.test.ts` the third. Its other blocks are excerpts of the manual. */
 export function readmeExamples(): Record<"localMarket" | "fineTune" | "ownRepository", string> {
-  const quoted = ["guides/roles.md", "providers/lab.md"]
+  const quoted = ["guides/roles.md", "guides/stuck-runs.md", "guides/sweeps.md", "providers/lab.md"]
     .map((page) => readFileSync(join(manual, page), "utf8"))
     .join();
   const [localMarket = "", fineTune = "", ownRepository = "", ...others] = blocksOf(join(root, "README.md"))
