@@ -92,7 +92,7 @@ export function balanceWarning(found: Proposal): string | undefined {
 }
 
 /** The kinds of task warning that tell of no danger. */
-const NOTE_KINDS: readonly string[] = ["raised-price", "project-note", "hub-endpoint-skipped", "slow-files"];
+const NOTE_KINDS: readonly string[] = ["raised-price", "project-note", "slow-files"];
 
 /** Advises a GPU if that costs less. The price holds only if the amounts that would change are defaults. */
 function cheaperGpuNote(caller: Caller, { cheaperGpu, task, token }: Proposal): string | undefined {

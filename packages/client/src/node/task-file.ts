@@ -156,7 +156,7 @@ export async function loadTask(from: {
     const [
       { image, login, imageCuda },
       inputs,
-      { remoteInputs, remoteBytes, runInputs, signInputs, hubLogin, warnings = [] },
+      { remoteInputs, remoteBytes, runInputs, signInputs, hubLogin },
       project,
       bucketHost,
       publicOutput,
@@ -206,7 +206,6 @@ export async function loadTask(from: {
     const known = [
       ...(task.warnings ?? []),
       ...(layout?.warnings ?? []),
-      ...warnings,
       // `export --publish` has a flag of its own for this.
       ...(publicOutput && from.access?.typed?.output !== copyTo ? [publicOutput] : []),
       ...(await expiringLoginWarnings(task, from.env)),

@@ -1,4 +1,3 @@
-import type { TaskWarning } from "@dekuper/protocol";
 import {
   DekuperError,
   environmentOf,
@@ -54,7 +53,7 @@ export const hubSource: ProviderFetchedSource = {
       : undefined;
     const revision = written === "~parquet" ? "refs/convert/parquet" : written.replaceAll(/%2F/gi, "/");
     const pinned = async (revision: string, select?: Selection): Promise<PinnedInput> => {
-      const { commit, hubLogin, warning, fileSizes, ...size } = await pinRevision(
+      const { commit, hubLogin, fileSizes, ...size } = await pinRevision(
         { repository, revision, select },
         context,
       );
@@ -63,7 +62,6 @@ export const hubSource: ProviderFetchedSource = {
         remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
         fileSizes,
         hubLogin,
-        warning,
       };
     };
     // A branch name can contain slashes, so what looks like a path may be part of the revision.
@@ -90,7 +88,6 @@ interface PinnedRevision {
   readonly privateBytes?: number;
   readonly fileSizes?: readonly number[] | undefined;
   readonly hubLogin?: HubLogin;
-  readonly warning?: TaskWarning;
 }
 
 /** Finds the commit, and the way in which a provider gets a private repository. */
@@ -106,8 +103,7 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
   };
   const isCommit = COMMIT.test(wanted.revision) && !sent;
   const isFixed = isCommit && wanted.select === undefined;
-  const ask = (token: string, endpoint = login.endpoint) =>
-    resolveRevision(wanted, { endpoint, token }, context);
+  const ask = (token: string) => resolveRevision(wanted, { ...login, token }, context);
   if (isFixed && !login.token) {
     // The provider needs only the commit, so the task also works if the Hub does not tell this machine the sizes.
     const sized = mayHaveLargeInputs(file) ? await ask("").catch(() => undefined) : undefined;
@@ -127,11 +123,8 @@ async function pinRevision(wanted: WantedRevision, context: SourceContext): Prom
     // A browser may be unable to read a mirror that serves the provider, which then checks the selection itself.
     if ((machine === undefined ? isCommit : isFixed) && isTemporary(error))
       return { commit: wanted.revision };
-    if (login.endpoint === HUGGING_FACE_URL || isDekuperError(error, "NOT_ALLOWED")) throw error;
-    // Providers download from Hugging Face itself, so a task that needs no links works without the mirror.
-    const { files: _, ...direct } = await ask(sent, HUGGING_FACE_URL).catch(() => Promise.reject(error));
-    const message = `inputs: your HF_ENDPOINT does not serve hf://${wanted.repository}, so it comes from huggingface.co.`;
-    return { ...direct, warning: { kind: "hub-endpoint-skipped", message } };
+    // No other hub is asked. It would get this one's token, and the name may belong to a stranger there.
+    throw error;
   }
   const { files, ...pinned } = found;
   if (pinned.privateBytes === undefined || machine === undefined) return pinned;

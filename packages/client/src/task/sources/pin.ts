@@ -1,4 +1,3 @@
-import type { TaskWarning } from "@dekuper/protocol";
 import { DekuperError, isRemote, needsLinks, needsToken, type RemoteInput } from "@dekuper/protocol";
 import type { HubLogin } from "./hub-files.ts";
 import type { RunInputs } from "./run-inputs.ts";
@@ -16,8 +15,6 @@ export interface FetchedInputs {
   readonly signInputs: PresignUrls | undefined;
   /** @internal The login that makes links to the private Hugging Face inputs, if that works for all of them. */
   readonly hubLogin?: HubLogin | undefined;
-  /** @internal */
-  readonly warnings?: readonly TaskWarning[];
 }
 
 /**
@@ -55,7 +52,6 @@ export async function pinInputs(
     },
     signInputs: remote.some(({ sign }) => sign !== undefined) ? signInputs : undefined,
     hubLogin: logins.includes(undefined) ? undefined : logins[0],
-    warnings: remote.flatMap(({ warning }) => warning ?? []),
   };
 }
 

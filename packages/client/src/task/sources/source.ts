@@ -4,7 +4,7 @@
  * folder.
  */
 
-import type { InputLinks, RemoteInput, TaskFile, TaskWarning, WantedLinks } from "@dekuper/protocol";
+import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/protocol";
 import type { HubLogin } from "./hub-files.ts";
 import type { EarlierRuns, RunInputs } from "./run-inputs.ts";
 
@@ -44,7 +44,6 @@ export type PinnedInput =
       readonly fileSizes?: readonly number[] | undefined;
       readonly sign?: PresignUrls;
       readonly hubLogin?: HubLogin | undefined;
-      readonly warning?: TaskWarning | undefined;
     }
   /** The output of an earlier run, which is copied between nodes. */
   | { readonly earlier: RunInputs };

@@ -102,11 +102,8 @@ describe("this machine's login for Hugging Face", () => {
     await assert.rejects(pin("[hf://org/gated]", { HF_TOKEN: "old" }), /invalid or has expired/);
     await assert.rejects(pin("[hf://org/none]"), /404: it does not exist, or is private/);
     await assert.rejects(pin("[hf://org/gated]", { HF_ENDPOINT: "hub" }), /HF_ENDPOINT is not valid/);
-    assert.match(
-      (await pin("[hf://org/unmirrored]")).warnings?.[0]?.message ?? "",
-      /comes from huggingface.co/,
-    );
-    assert.deepEqual(direct, [{}, {}, {}, {}, {}]);
+    await assert.rejects(pin("[hf://org/unmirrored]\nenv: [HF_TOKEN]"), /404/);
+    assert.deepEqual(direct, []);
   });
 
   it("follows neither a task's HF_ENDPOINT, nor a redirect or a next page at another origin", async (t) => {
