@@ -1,4 +1,4 @@
-/** Searches the small text files among a task's inputs for access tokens. Data sets are not searched. */
+/** Searches the code and the small text files among a task's inputs for access tokens. Data sets are not searched. */
 
 import { tokensInFile } from "@dekuper/project/secrets";
 import { decodeText } from "@dekuper/protocol";
@@ -7,6 +7,9 @@ import type { InputEntry } from "./layout.ts";
 export type FileEntry = Extract<InputEntry, { kind: "file" }>;
 
 const MAX_FILE_BYTES = 64 * 1024;
+/** A notebook's plots make it large. */
+const MAX_CODE_BYTES = 8 * 2 ** 20;
+const CODE_NAME = /\.(ipynb|py|sh|sbatch|slurm|r|[rq]md|jl|[jt]s)$/i;
 /** A larger table is data. A cloud's export of a login has two short rows. */
 const MAX_TABLE_BYTES = 2 * 1024;
 const TABLE_NAME = /\.(csv|tsv|jsonl|ndjson)$/i;
@@ -21,6 +24,7 @@ const FILES_AT_ONCE = 64;
 const patternOf = (path: string): string => path.replace(/(?<=^|[\\/])[^\\/]*?(\.[^.\\/]*)?$/, "*$1");
 
 function mayHoldToken({ source, file: { size } }: FileEntry): boolean {
+  if (CODE_NAME.test(source)) return size > 0 && size <= MAX_CODE_BYTES;
   const most = TABLE_NAME.test(source) ? MAX_TABLE_BYTES : MAX_FILE_BYTES;
   return size > 0 && size <= most && !BINARY_NAME.test(source);
 }

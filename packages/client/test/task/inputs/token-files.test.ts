@@ -1,4 +1,5 @@
 import { deepEqual, doesNotMatch, match } from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
 import { tokensInFile } from "../../../../project/src/base/is-secret.ts";
@@ -83,6 +84,14 @@ describe("a small text file with a token", () => {
         stops: [],
         leftOut: ["conf/keys.yaml", "login.sh"],
       });
+  });
+
+  it("may be a notebook of megabytes, whose plots are no tokens", async () => {
+    const plot = { "image/png": randomBytes(2 ** 20).toString("base64") };
+    const notebook = (line: string) => JSON.stringify({ cells: [{ outputs: [plot], source: [line] }] });
+    const notebooks = { "plots.ipynb": notebook("show()"), "scratch.ipynb": notebook(`login("${HF}")`) };
+    const { paths, leftOut } = await uploadOf(notebooks, ["."]);
+    deepEqual([paths, leftOut], [["plots.ipynb"], ["scratch.ipynb"]]);
   });
 
   it("is uploaded if the inputs or the command name it", async () => {
