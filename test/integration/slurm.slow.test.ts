@@ -133,8 +133,11 @@ source env/bin/activate
 srun --gres-flags=allow-task-sharing env/bin/python train.py
 mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/score.txt`,
     });
+    assert.match(await user.start("run", "job.sbatch", "--yes", ...SMALL).said(1), /reads \$PROJECT/);
     const said = await user
-      .shell(`PYTHONPATH=$PWD/lib dekuper run job.sbatch --yes ${SMALL.join(" ")} 2>&1`)
+      .shell(
+        `PYTHONPATH=$PWD/lib dekuper run job.sbatch --yes --allow env-not-passed ${SMALL.join(" ")} 2>&1`,
+      )
       .output();
     assert.deepEqual(
       [user.read("got/output/model.txt"), user.read("got/output/scratch/metrics.txt")],
@@ -146,7 +149,6 @@ mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/score.txt`,
       "got/private/other/results/score.txt\n",
     );
     assert.equal(user.read("got/private/other/results/score.txt"), "0.93\n");
-    assert.match(said, /reads \$PROJECT/);
     assert.doesNotMatch(said, /cannot see|bin\/activate/);
     assert.doesNotMatch(user.read("got/log"), /does not come back/);
   });

@@ -9,7 +9,7 @@ import { commandsIn, inlineScriptsOf } from "../base/inline-scripts.ts";
 import { argumentsOf, parseShell } from "../base/shell-syntax.ts";
 import { isShell, type Usage } from "../inference/usage.ts";
 import { SITE_FOLDERS, siteFoldersUsedBy } from "../slurm/site-folders.ts";
-import { slurmNotes, slurmWarnings } from "../slurm/warnings.ts";
+import { slurmNotes } from "../slurm/warnings.ts";
 import type { Machine } from "./machine.ts";
 import { isUsersSetting } from "./variables.ts";
 
@@ -53,12 +53,10 @@ export function describeUnsetVariables(
     .filter((name) => !handled.has(name) && (lacksOption(name) || !isSetInPod(name)))
     .slice(0, MAX_NAMES);
   const [first = ""] = names;
+  const message = `The script reads ${names.map((name) => `$${name}`).join(", ")}, which neither it nor the pod sets. Give ${names.length > 1 ? "each" : "it"} a value, as in \`--env ${first}=VALUE\`. A folder for results belongs in /output.`;
   const folders = siteFoldersUsedBy(usage.sources, spec.env);
   return [
-    ...slurmWarnings(
-      names.length > 0 &&
-        `The script reads ${names.map((name) => `$${name}`).join(", ")}, which neither it nor the pod sets. Give ${names.length > 1 ? "each" : "it"} a value, as in \`--env ${first}=VALUE\`. A folder for results belongs in /output.`,
-    ),
+    ...(names.length > 0 ? [{ kind: "env-not-passed", message }] : []),
     ...slurmNotes(
       ...folders.map(
         ([name, folder]) => `$${name} is ${folder}, which starts empty and comes back with the result.`,

@@ -101,6 +101,15 @@ test("the variables that a batch script reads and nobody sets are named", async 
   );
 });
 
+test("and they stop the launch", async () => {
+  const files = { "study/job.sub": "#!/bin/bash\necho $SEED" };
+  const stops = openFindings(await findWarnings("dekuper-sbatch bash job.sub", files));
+  assert.deepEqual(
+    stops.map(({ kind }) => kind),
+    ["env-not-passed"],
+  );
+});
+
 test("a batch script's own variables, defaults, tests and quoted text are not", async () => {
   const script = `A=1; export B=$A:$B; for seed in 1 2; do read -r x y <in; echo $seed $x $y; done # $COMMENT
     echo \${C:-1} \${D-} $1 $@ $? $RANDOM $HOME $TMPDIR $MASTER_ADDR $SLURM_JOB_ID $SLURM_CPUS_PER_TASK \\$ESCAPED

@@ -30,7 +30,8 @@ export const SCRIPT_FINDINGS = {
   "env-not-passed": {
     consequence: "ask",
     about: "task",
-    summary: "The code reads a variable that your shell sets, but that the task does not pass.",
+    summary:
+      "The code reads a variable that the task does not pass, and that your shell or a Slurm cluster would set.",
   },
   "setting-ignored": {
     consequence: "ask",
