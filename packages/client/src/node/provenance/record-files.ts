@@ -14,10 +14,32 @@ const MAX_RECORD_BYTES = 8 * 2 ** 20;
 export const recordPathIn = (folder: string): string => join(folder, RECORD_PREFIX, "run.json");
 export const archivePathIn = (folder: string): string => join(folder, RECORD_PREFIX, "files.zip");
 
+interface Copy {
+  readonly path: string;
+  readonly writtenAt: bigint;
+  readonly diff: Uint8Array | undefined;
+}
+
 /** This process's latest copy of an archive. The trials of a sweep link to it, and so take no more room than one. */
-let latest:
-  | { readonly source: string; readonly copy: string; readonly diff: Uint8Array | undefined }
-  | undefined;
+let latest: { readonly source: string; readonly copy: Promise<Copy> } | undefined;
+
+const writtenAtOf = async (path: string): Promise<bigint> => (await stat(path, { bigint: true })).mtimeNs;
+
+async function copyArchive(source: string, path: string, hasDiff: boolean): Promise<Copy> {
+  const earlier = latest?.source === source ? await latest.copy.catch(() => undefined) : undefined;
+  // That copy may be gone or on another disk, or a resumed run may have replaced it.
+  const linkedAt =
+    earlier &&
+    (await link(earlier.path, path).then(
+      () => writtenAtOf(path),
+      () => undefined,
+    ));
+  if (earlier && linkedAt === earlier.writtenAt) return { ...earlier, path };
+  await rm(path, { force: true });
+  await copyFile(source, path, constants.COPYFILE_FICLONE);
+  const diff = hasDiff ? await readArchivedDiff(source) : undefined;
+  return { path, writtenAt: await writtenAtOf(path), diff };
+}
 
 /** `state` is the market's state folder. */
 export async function writeRecordFiles(state: string, folder: string, run: RepeatableRun): Promise<void> {
@@ -27,12 +49,8 @@ export async function writeRecordFiles(state: string, folder: string, run: Repea
   await Promise.all([copy, diffPath].map((path) => rm(path, { force: true })));
   const source = run.task?.archive && archivePath(state, run.task.archive);
   if (source && existsSync(source)) {
-    const earlier = latest?.source === source ? latest : undefined;
-    // The earlier copy may be gone, or on another disk.
-    const isLinked = earlier && (await link(earlier.copy, copy).then(Object, () => undefined));
-    if (!isLinked) await copyFile(source, copy, constants.COPYFILE_FICLONE);
-    const diff = earlier ? earlier.diff : run.git?.changeCount ? await readArchivedDiff(source) : undefined;
-    latest = { source, copy, diff };
+    latest = { source, copy: copyArchive(source, copy, Boolean(run.git?.changeCount)) };
+    const { diff } = await latest.copy;
     if (diff !== undefined) await writeFile(diffPath, diff, { mode: 0o600 });
   }
   await writeFile(
