@@ -18,7 +18,15 @@ export type GitState = NonNullable<RunNote["git"]>;
 export interface Provenance
   extends Pick<
     RunNote,
-    "launchedWith" | "command" | "setup" | "git" | "uploads" | "downloads" | "image" | "imageDigest" | "resumes"
+    | "launchedWith"
+    | "command"
+    | "setup"
+    | "git"
+    | "uploads"
+    | "downloads"
+    | "image"
+    | "imageDigest"
+    | "resumes"
   > {
   readonly id: string;
   readonly name: string;

@@ -10,8 +10,8 @@ export type { LabFolders, SharedLink, WorkstationPaths } from "../inference/shar
 export { sharedFoldersFor } from "../inference/shared/plan.ts";
 export {
   canHaveStandIns,
-  type LocalLayout,
   carriedPythonPathOf,
+  type LocalLayout,
   sharedLinkLinesOf,
   withEarlierStandIns,
 } from "../inference/stand-ins.ts";
