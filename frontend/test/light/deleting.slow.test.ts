@@ -72,6 +72,7 @@ it("the app deletes a run and a sweep, from the provider and from the browser", 
     await unfold(page);
     await field(page, "Sweep").fill("LR=choice(1, 2)");
     await button(page, /^Run all 2/).click();
+    await page.getByRole("link", { name: "rates", exact: true }).click();
     const summary = page.getByRole("region", { name: "Sweep rates" });
     await summary.getByText(/^2 succeeded/).waitFor();
     await button(summary, "Delete").click();
