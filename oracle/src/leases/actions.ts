@@ -83,7 +83,7 @@ export class LeaseActions {
         return journal.recordSaved(record, record.attempt);
       case "save":
         await this.interruptSupersededCopies(context, signal);
-        await this.deps.volumes.save(record, podRanksOf(context.seen)[0], limit).catch(() => undefined); // on failure, the previous copy remains
+        await this.deps.volumes.trySave(record, podRanksOf(context.seen)[0], limit);
         await snapshots.save(record, podRanksOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
       case "dismiss":

@@ -145,6 +145,11 @@ export class LeaseVolumes {
     await this.stop(lease);
   }
 
+  /** Like `save`, but only logs a failure, which leaves the previous copy in place. */
+  async trySave(lease: LeaseRecord, rank: number | undefined, limit: StallTimeout): Promise<void> {
+    await this.save(lease, rank, limit).catch((error: unknown) => this.warn(lease, error));
+  }
+
   /** Aborts the copy in progress. Call it before deleting the pods or replacing their files. */
   async stop(lease: LeaseRef): Promise<void> {
     const { stop, done } = this.turns.get(leaseName(lease)) ?? {};

@@ -48,11 +48,12 @@ async function aNode(t: Ends, folder = scratchFolder()) {
   const now = () => Date.now() + pod.ahead;
   const service = new VolumeService({ ...shared, now });
   const rest = { driver: { snapshot }, progress: { note: () => undefined }, clock: { now }, intervalMs: 1 };
+  const warnings: string[] = [];
   const leases = new LeaseVolumes({
     ...shared,
     ...rest,
     trees: service.trees,
-    log: { warn: () => undefined } as never,
+    log: { warn: (_: object, event: string) => warnings.push(event) } as never,
   });
   const saves = async () => (await service.saves({ id }, { consumer } as never)).saves;
   /** Starts a run. `from`: the text of the save that its client gives it. */
@@ -84,7 +85,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     const lacking = await blobs.lacks(texts.map(rootOf));
     return texts.filter((text) => !lacking.includes(rootOf(text)));
   };
-  return { blobs, volumes, service, leases, pod, start, change, saves, onDisk };
+  return { blobs, volumes, service, leases, pod, start, change, saves, onDisk, warnings };
 }
 
 describe("the saves of a named volume at a node", () => {
@@ -191,6 +192,18 @@ describe("the saves of a named volume at a node", () => {
     await Promise.all([one.end(), two.end()]);
     deepEqual(await onDisk("old", "one", "two"), ["one", "two"]);
   });
+});
+
+it("a copy that fails before a restart is logged, and leaves the previous one", async (t) => {
+  const { blobs, leases, pod, start, onDisk, warnings } = await aNode(t);
+  const run = await start({ parents: {} });
+  await run.save("a");
+  pod.text = "b";
+  t.mock.method(blobs, "add", () => Promise.reject(new Error("The disk is full.")));
+  const limit = new StallTimeout(new AbortController().signal, 60_000);
+  await leases.trySave(run.record(), 0, limit).finally(() => limit.end());
+  deepEqual([warnings, await onDisk("a")], [["volume-not-copied"], ["a"]]);
+  equal((await run.open())?.root, rootOf("a"));
 });
 
 it("a lease's later run caches only its own inputs, so that the earlier run's can be deleted", async (t) => {
