@@ -1,4 +1,4 @@
-import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, notEqual, ok, throws } from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -98,6 +98,15 @@ describe("git in a pod", () => {
     const pod = await podOf(project.read(["."]));
     deepEqual(answersOf(pod), answersOf(project));
     match(pod.git("diff", "train.py"), /^-\(Dekuper did not upload.*\n\+new$/m);
+  });
+
+  it("refuses to replace an edited file with the placeholder", async () => {
+    const project = repository();
+    project.write({ "train.py": "new\n" });
+    const pod = await podOf(project.read(["."]));
+    for (const command of ["checkout train.py", "restore .", "reset --hard"])
+      throws(() => pod.git(...command.split(" ")), /index\.lock/);
+    match(pod.git("diff", "train.py"), /^\+new$/m);
   });
 
   it("gets no remote, no old content and nothing about excluded files", async () => {

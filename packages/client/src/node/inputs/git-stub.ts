@@ -55,6 +55,8 @@ export function gitStubOf(head: GitHead): Record<string, string | Buffer> {
     shallow: `${id}\n`,
     config: config.join(""),
     index: encodeGitIndex(algorithm, entries),
+    // While the index is locked, `git checkout FILE` and `git reset --hard` fail before they replace a file with the placeholder.
+    ...(entries.some(({ skipsWorktree }) => !skipsWorktree) && { "index.lock": "" }),
     "packed-refs": Object.entries(replacements)
       .flatMap(([original, other]) => (original === other ? [] : `${other} refs/replace/${original}\n`))
       .concat(tags)
