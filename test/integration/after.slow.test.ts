@@ -297,7 +297,7 @@ it("a run moves with the user's copy of its inherited files once their provider 
   assert.equal((await untilEnded(user, "mover")).end?.kind, "succeeded");
   user.write({ "source/output/big": "edited" });
   const plan = ["plan", file, "--only", SECOND]; // or else it inherits the lost provider as its only one
-  assert.match(await said(user, plan), /Not inherited from source: big\./);
+  assert.match(await said(user, plan), /Not inherited from source: big\..*--allow inherited-files-lost/);
   rmSync(user.path("source"), { recursive: true });
   assert.match(await said(user, plan, 1), /files of source .* are not available/);
 });

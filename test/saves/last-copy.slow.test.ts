@@ -179,7 +179,7 @@ describe("with `finalCheckpoint: skip`", { concurrency: true }, () => {
     await using run = await start("once", save(1), SKIP);
     await run.command.output();
     assert.equal(run.user.read("got/output/rows"), "1\n");
-    const plan = await run.user.run("run", "task.yaml", "--resume", "--dry-run");
+    const plan = await run.user.run("run", "task.yaml", "--resume", "--dry-run", "--allow", "save-lost");
     assert.match(plan, /from the beginning\s+Run \w+ skipped its final checkpoint/);
   });
 

@@ -94,6 +94,25 @@ describe("dekuper run --resume", () => {
         assert.deepEqual(await saved(), copies.slice(0, -1));
       },
     );
+
+    await t.test("asks before it resumes without the checkpoint that the run had saved", async () => {
+      await market.node.forget();
+      for (const { id } of await market.list())
+        await market.run(["copies", "clear", id.slice(0, 10), "--yes"]);
+      const { code, stderr } = await resume("c");
+      assert.equal(code, 1);
+      assert.match(stderr.replace(/\s+/g, " "), /supply the checkpoint of run 0x.*--allow save-lost/);
+      const allowed = await market.run([
+        "run",
+        await task("2m"),
+        "--resume",
+        "--allow",
+        "save-lost",
+        "--to",
+        place("c"),
+      ]);
+      assert.match(allowed.stdout, /^4 4 1 /m);
+    });
   });
 });
 

@@ -6,6 +6,7 @@
  * task's name keeps two processes from doing this at once, unless the user has asked for both runs.
  */
 
+import { settleFindings } from "../model/findings.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { followExistingRun, requireFolder, stopReplaced } from "./admission-effects.ts";
@@ -14,11 +15,12 @@ import { withPredecessors } from "./after/at-admission.ts";
 import { consentToProposal, type InitialConsent, savedFileWarnings } from "./consent/at-admission.ts";
 import { type AdmissionDecision, type DecidedRuns, decideAdmission, findNamesakes } from "./decision.ts";
 import { cleanUpEndedRuns, listRelevantRuns, settleOrphanedOrders } from "./earlier-run.ts";
-import { confirmProposal, withFindings } from "./findings.ts";
+import { confirmProposal, type TrialWarnings, withFindings } from "./findings.ts";
+import { changedVolumeWarnings } from "./groups/changed-volumes.ts";
 import { attemptsInFolder, setAttemptsAside } from "./groups/earlier-attempts.ts";
 import { keepLateSuccesses } from "./groups/late-successes.ts";
 import { loadMemberTasks } from "./groups/load-members.ts";
-import { type LoadedSubmission, matchTrials } from "./groups/match-trials.ts";
+import { type LoadedSubmission, type MatchedSweep, matchTrials } from "./groups/match-trials.ts";
 import { planOfSweep } from "./groups/plan-sweep.ts";
 import type { ReleaseLock } from "./host.ts";
 import type { InternalOverview } from "./overview.ts";
@@ -53,6 +55,20 @@ const startsOf = (members: readonly ProposedRun[]) =>
 const trialTasksOf = ({ proposal, members }: ProposedRuns): PreparedTask[] =>
   proposal.roles ? [] : members.map(({ task }) => task);
 
+/** The findings about the trials that a sweep keeps, which also apply if it launches nothing. */
+async function keptTrialWarnings(
+  account: Account,
+  matched: MatchedSweep | undefined,
+  options: RunOptions,
+): Promise<TrialWarnings> {
+  return matched
+    ? {
+        warnings: await changedVolumeWarnings(account, matched, options),
+        allow: matched.entries[0]?.task.allow,
+      }
+    : {};
+}
+
 /**
  * Returns the providers and the price that a submission would get, without storing or ordering anything. Of a sweep, only
  * the trials that would be launched are priced. `copies` prices a single task as that many trials.
@@ -84,8 +100,9 @@ export async function propose(
   const rivals = areReplicas(entries)
     ? await findRivals(account, runs, entries, options)
     : await findNamesakes(account, runs, fresh, options);
+  const kept = await keptTrialWarnings(account, matched, options);
   return {
-    ...withFindings(priced, options, trialTasksOf({ ...proposed, members })),
+    ...withFindings(priced, options, [...trialTasksOf({ ...proposed, members }), kept]),
     ...(matched && { sweep: await planOfSweep(account, matched, startsOf(members), options) }),
     namesakes: rivals.map(({ run }) => run),
   };
@@ -242,8 +259,13 @@ async function carryOut(
     if (attempts.length > 0) leaving.set(entry, attempts);
     else if (follows ?? salt) await requireFolder(account, entry.submission, salt);
   }
-  if (proposed !== undefined)
-    await confirmProposal({ ...proposed.proposal, ...(sweep && { sweep }) }, options, trialTasksOf(proposed));
+  const kept = await keptTrialWarnings(account, matched, options);
+  if (proposed === undefined) await settleFindings(kept.warnings ?? [], { ...options, allow: kept.allow });
+  else
+    await confirmProposal({ ...proposed.proposal, ...(sweep && { sweep }) }, options, [
+      ...trialTasksOf(proposed),
+      kept,
+    ]);
   let consents = await consentToRuns(account, members, options);
   await stopReplaced(account, stopped, options);
   const late = await keepLateSuccesses(account, entries, decided.decisions, options);

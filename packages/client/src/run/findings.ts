@@ -8,6 +8,8 @@ import type { PreparedTask } from "../task/task.ts";
 import type { Proposal } from "./proposal.ts";
 import type { RunOptions } from "./submission.ts";
 
+export type TrialWarnings = Pick<PreparedTask, "warnings" | "allow">;
+
 function findingsOf({ task, offers, hires, roles }: Proposal): Finding[] {
   if (roles === undefined) return openFindings(warningsOf(task, offers.slice(0, hires)), task.allow);
   const all = roles.flatMap(({ name, first }) => findingsOf(first).map((finding) => ({ name, finding })));
@@ -29,7 +31,7 @@ function strangersRefusalOf({ offers, roles = [], trials }: Proposal): DekuperEr
 export function withFindings(
   proposal: Proposal,
   options: RunOptions,
-  trials: readonly PreparedTask[] = [],
+  trials: readonly TrialWarnings[] = [],
 ): Proposal {
   const findings = proposal.trials === 0 ? [] : findingsOf(proposal);
   for (const finding of trials.flatMap(({ warnings = [], allow }) => openFindings(warnings, allow)))
@@ -42,7 +44,7 @@ export function withFindings(
 export async function confirmProposal(
   given: Proposal,
   options: RunOptions,
-  trials?: readonly PreparedTask[],
+  trials?: readonly TrialWarnings[],
 ): Promise<void> {
   const proposal = withFindings(given, options, trials);
   if (proposal.problem === undefined) {

@@ -16,6 +16,7 @@ import type { Account, AccountSigner } from "./account.ts";
 import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import { findPreviousWork } from "./failed-resume.ts";
 import { findRunByNameOrId } from "./find-run.ts";
+import { lostSaveWarnings } from "./lost-save.ts";
 import { requireResumable } from "./managed/resume.ts";
 import type { InternalOverview } from "./overview.ts";
 import { warnOfOtherProject } from "./pick-run.ts";
@@ -149,6 +150,9 @@ export async function prepareResume(
     ? await requireSavedWork(account, one, options)
     : await findNewestSavedWork(account, earlier, signal);
   const found = options.previous ? await requirePreviousWork(account, newest?.from, signal) : newest;
+  const lost = options.earlier || options.previous ? [] : lostSaveWarnings(one ? [one] : earlier, found);
+  const warned = (task: PreparedTask): PreparedTask =>
+    lost.length === 0 ? task : { ...task, warnings: [...(task.warnings ?? []), ...lost] };
   if (found === undefined) {
     const [last] = earlier;
     const why = last ? nothingSavedMessage(last) : noEarlierRunMessage(runs, read.spec.name, submission);
@@ -159,7 +163,7 @@ export async function prepareResume(
     const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
     return {
       access: account.access(),
-      task: { ...read, choice: resumedProviderChoice(last?.record?.run?.choice, read.choice) },
+      task: warned({ ...read, choice: resumedProviderChoice(last?.record?.run?.choice, read.choice) }),
       resume,
     };
   }
@@ -190,7 +194,7 @@ export async function prepareResume(
       ? "Your former key has encrypted this work, so it orders the run. Your current key pays."
       : undefined,
   ].filter((note) => note !== undefined);
-  return { access, task, resumes: from, resume: withNotes(facts, notes) };
+  return { access, task: warned(task), resumes: from, resume: withNotes(facts, notes) };
 }
 
 const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";

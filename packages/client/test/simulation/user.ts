@@ -75,6 +75,7 @@ export class User {
       };
       const run = await dekuper.start(submission, {
         resume,
+        allow: ["save-lost"],
         wait,
         ifRunning,
         trust: this.#trust.kind === "anyone" ? "anyone" : undefined,

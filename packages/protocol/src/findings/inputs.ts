@@ -19,6 +19,30 @@ export const INPUT_FINDINGS = {
     summary:
       "A volume would start empty or from an older copy, because its last save has expired or its provider is lost.",
   },
+  "volume-changed": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "A repeated sweep would keep trials, although another run has written to their volume since they began.",
+  },
+  "inherited-files-lost": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "`--after` would lack files of an earlier run, because its provider no longer has them and your copy was changed or removed.",
+  },
+  "checkpoint-not-inherited": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "The task seems to load an earlier run's model from `CHECKPOINT_DIR`, which `--after` leaves empty.",
+  },
+  "save-lost": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "`--resume` cannot find what the run had saved, and would start from an older save or from the beginning.",
+  },
   "not-restored": {
     consequence: "ask",
     about: "task",

@@ -8,6 +8,7 @@ import type { Origin, StoredTask } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { type RunOptions, reportActivity, type Submission } from "../submission.ts";
 import { type Chain, openChain, planInheritance } from "./inherit.ts";
+import { missedCheckpointWarnings } from "./missed-checkpoint.ts";
 import { loadPredecessors, pickPredecessors } from "./predecessor.ts";
 import { withInheritedRestrictions } from "./restrictions.ts";
 
@@ -49,7 +50,10 @@ export function withPredecessors(
         const names = new Set([...chosen.kept.keys()].map(({ path }) => baseNameOf(path)));
         const mayBeInherited = (path: string) => chain.isPending || names.has(baseNameOf(path));
         const own = loaded.warnings?.filter(({ path }) => path === undefined || !mayBeInherited(path));
-        return { ...task, warnings: [...(own ?? []), ...warnings] };
+        const isResumed = Boolean(options.resume && salt);
+        const missed =
+          chain.isPending || isResumed ? [] : await missedCheckpointWarnings(task, chain.ancestors, chosen);
+        return { ...task, warnings: [...(own ?? []), ...warnings, ...missed] };
       },
     }),
   );

@@ -135,7 +135,7 @@ export async function planInheritance<Task extends PreparedTask>(
     const why = `Its provider does not have the result, and your copy was ${lost ? "changed" : "removed"}.`;
     warnings.push(
       ...warningAbout(
-        "not-inherited",
+        "inherited-files-lost",
         lost?.map(podPathOf) ?? ["all files"],
         (list) => `Not inherited from ${run.name}: ${list}. ${why}`,
       ),

@@ -14,6 +14,14 @@ export const warningAbout = (
 ): TaskWarning[] =>
   paths.length === 0 ? [] : [{ kind, message: word(formatPathList([...new Set(paths)])) }];
 
+/** A recipe takes only the model from an earlier one. */
+const areRecipes = (earlier: TaskSpec | undefined, own: TaskSpec): boolean =>
+  own.env.RECIPE !== undefined && earlier?.env.RECIPE !== undefined;
+
+/** Tells whether an earlier run has a checkpoint that the task might miss. */
+export const leavesCheckpoint = ({ run, spec }: Ancestor, own: TaskSpec): boolean =>
+  run.record?.saved?.hasCheckpoint === true && !areRecipes(spec, own);
+
 /** Lists what a run has written outside its result. `indexes` is empty while it is still going. */
 export function omissionsOf(
   { run, spec }: Ancestor,
@@ -27,11 +35,9 @@ export function omissionsOf(
     return skipped.filter(({ path }) => !paths.has(path));
   });
   const volumes = spec?.volumes?.filter((name) => !own.volumes?.includes(name)) ?? [];
-  // A recipe takes only the model from an earlier one.
-  const isRecipe = own.env.RECIPE !== undefined && spec?.env.RECIPE !== undefined;
   const omitted = [
-    !isRecipe && run.record?.saved?.hasCheckpoint && "its CHECKPOINT_DIR",
-    !isRecipe && present.some(hasPrivateWork) && "its files in ~ and /tmp",
+    leavesCheckpoint({ run, spec }, own) && "its CHECKPOINT_DIR",
+    !areRecipes(spec, own) && present.some(hasPrivateWork) && "its files in ~ and /tmp",
     spec?.output.exclude && `${formatPathList(spec.output.exclude)} (excluded from its output)`,
     ...[...Map.groupBy(skipped, describeSkippedFile)].map(
       ([reason, entries]) => `${formatPathList(entries.map(({ path }) => path))} (${reason})`,

@@ -110,11 +110,8 @@ export class TrialComparer {
   }
 }
 
-/** Names what a task reads, but what no digest in its spec covers. */
-export function unseenInputsOf({ spec: { volumes = [], network = [], setup } }: PreparedTask): string[] {
+/** Names what a task downloads by itself, which no digest in its spec covers. */
+export function unseenInputsOf({ spec: { network = [], setup } }: PreparedTask): string[] {
   const hosts = network.includes("*") ? "the Internet" : network.join(", ");
-  return [
-    ...volumes.map((name) => `the volume ${name}`),
-    ...(hosts === "" ? [] : [`${setup === undefined ? "" : "packages and other "}downloads from ${hosts}`]),
-  ];
+  return hosts === "" ? [] : [`${setup === undefined ? "" : "packages and other "}downloads from ${hosts}`];
 }

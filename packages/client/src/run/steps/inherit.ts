@@ -1,8 +1,10 @@
 import { DekuperError } from "@dekuper/protocol";
 import { mergeHolders } from "../../model/exposure.ts";
+import { settleFindings } from "../../model/findings.ts";
 import { inheritedIdsOf } from "../../model/inheritance.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { attachTrees, type Chain, openChain, planInheritance } from "../after/inherit.ts";
+import { missedCheckpointWarnings } from "../after/missed-checkpoint.ts";
 import { loadPredecessors } from "../after/predecessor.ts";
 import { traceInherited } from "../consent/provenance.ts";
 import { AWAITS_RUN } from "../waiting.ts";
@@ -50,6 +52,9 @@ export async function inheritFiles<Task extends PreparedTask>(
   const { task, warnings, chosen } = await planInheritance(key, given, chain);
   const attach = (final: Task) => attachTrees(key, final, chain, chosen);
   if (!given.inheritance?.isPending) return { context, task, attach };
+  // The results were unknown at admission, and now there is nobody to ask.
+  const missed = context.record.resumes ? [] : await missedCheckpointWarnings(task, chain.ancestors, chosen);
+  await settleFindings([...warnings, ...missed], { allow: task.allow });
   for (const { message, parts } of warnings) emitMessage(context, parts ?? message, true);
   // The earlier run may have got its provider, or another one, since this run was admitted.
   const holders = (await traceInherited(context, task)).map((files) => files.holders);

@@ -223,7 +223,8 @@ class RolesHistory {
           program,
         );
       };
-      const group = await dekuper.start(submissions, { ...options, wait, confirm }).catch((error) => {
+      const allow = ["save-lost"];
+      const group = await dekuper.start(submissions, { ...options, allow, wait, confirm }).catch((error) => {
         const book = books.books.get(id);
         if (book && program.isAlive) books.onLaunchFailed(book);
         throw error;

@@ -214,7 +214,7 @@ class SweepHistory {
             );
           for (const key of paid) books.allow(key, options);
         };
-        const runs = await dekuper.submit(submissions, { ...options, confirm });
+        const runs = await dekuper.submit(submissions, { ...options, allow: ["save-lost"], confirm });
         await Promise.allSettled(runs.map((run) => run.result()));
       },
     );
