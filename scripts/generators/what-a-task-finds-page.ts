@@ -25,7 +25,7 @@ Each worker runs your image in a pod of its own, where you can write anywhere an
 
 ${table(["Folder", "What it holds"], folders)}
 
-The command starts in the working folder. If you uploaded no files, it starts in the image's own working directory, which is not saved, so write to \`/output\`.
+The command starts in the working folder. If you uploaded no files, it starts in the image's own working directory, whose new files come back in \`private/other/\`.
 
 ## What comes back
 
@@ -44,6 +44,8 @@ A command that exits with 0 has succeeded only if all its work is in the result.
 
 - a file did not fit or could not be read, or a folder had too many files, unless it is in \`/tmp\` or excluded;
 - a symlink in \`/output\` points elsewhere, except to an input, a checkpoint, a log or an environment's interpreter;
+- a new pod did not get a folder such as \`/results\`, and the command has not written it again;
+- another worker wrote files to a volume that worker 0's copy lacks, except logs, caches and excluded paths;
 - a provider has delivered nothing;
 - the kernel has killed a process for lack of memory;
 - a line of one of your shell scripts could not run, and nothing tests its exit code, unless it is a Slurm script;
@@ -64,17 +66,21 @@ train-4a3329cc/private/tmp/eval/scores.json
 train-4a3329cc/private/other/results/model.pt
 \`\`\`
 
-These files may hold credentials, so only you can open that folder, and \`output.to\` and \`run://\` inputs leave it out. A \`checkpoints\` bucket stores them encrypted. Those in \`other/\` are copied only at the end, and a restart does not get them.
+These files may hold credentials, so only you can open that folder, and \`output.to\` and \`run://\` inputs leave it out. A \`checkpoints\` bucket stores them encrypted.
 
 They use what is left of \`output.maxSize\`. Beyond 100,000 files, the top-level folder with the most files is skipped. So are files that \`setup\` wrote, installed packages,
 virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, and sockets. Empty files directly in \`~\` or \`/tmp\` and symlinks that point elsewhere return only to a restart.
 
-**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The system's folders, such as \`/usr\` and \`/var/tmp\`, never come back. The result names new files there from 1 MiB on, and caches from 64 MiB.
+**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The system's folders never come back: those for programs, such as \`/usr/lib\`, \`/usr/share\` and \`/usr/local/bin\`, and those for their state, such as \`/etc\`, \`/var/lib\` and \`/var/tmp\`. The result names new files there from 1 MiB on, and caches from 64 MiB. \`/usr/src/app\` is an ordinary folder.
+
+In a very large image, the search for new files may run out of time. It looks into changed folders first, and the result names the folder at which it stopped.
 
 ## What a new pod finds
 
 After a lost pod, a change of provider or \`--resume\`, each worker finds its saved files where it wrote them, on top of the inputs. They arrive after \`setup\`, so put a
 \`git clone\` there rather than in the command.
+
+Files in other folders, such as \`/results\`, return too, if the run has a checkpoint or another saved file to resume from. They may be newer than the checkpoint, so write each under a temporary name and rename it.
 
 ## A full disk
 
@@ -139,7 +145,7 @@ const folders: readonly (readonly string[])[] = [
   [`\`${taskPaths.checkpoint}\``, "[Checkpoints](../concepts/checkpoints.md) for the next attempt"],
   ["`/dev/shm`", "Shared memory, sized by `shm`"],
   ["`~`, `/tmp`", "[Private files](#the-home-and-temporary-folders)"],
-  ["Anywhere else", "Scratch files, which are deleted with the pod"],
+  ["Anywhere else", "[Private files](#the-home-and-temporary-folders) too, except in the system's folders"],
 ];
 
 const example = {

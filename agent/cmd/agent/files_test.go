@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -95,9 +96,13 @@ func TestPartWithOtherBytesThanItsNameSaysIsRefused(t *testing.T) {
 const snapshotBytes = 1 << 20
 
 // snapshot returns the root and the parts of /output.
-func (p *pod) snapshot() (root string, parts map[string][]byte) {
+func (p *pod) snapshot(options ...fields) (root string, parts map[string][]byte) {
 	p.t.Helper()
-	answer := p.request("POST", "/snapshot", fields{"folder": "output", "maxBytes": snapshotBytes})
+	request := fields{"folder": "output", "maxBytes": snapshotBytes}
+	for _, more := range options {
+		maps.Copy(request, more)
+	}
+	answer := p.request("POST", "/snapshot", request)
 	parts = map[string][]byte{}
 	for {
 		var head [36]byte

@@ -30,8 +30,8 @@ func (e *treeIndex) paths() string {
 	return strings.Join(paths, " ")
 }
 
-func (p *pod) outputIndex() (index *treeIndex) {
-	root, chunks := p.snapshot()
+func (p *pod) outputIndex(options ...fields) (index *treeIndex) {
+	root, chunks := p.snapshot(options...)
 	secret, _ := hex.DecodeString(seed[2:])
 	id, _ := hex.DecodeString(salt[2:])
 	key, err := sealed.NewKey(secret, id)
@@ -119,7 +119,7 @@ func TestAFileFromAnotherFolderThatDoesNotFitIsNamedUnlessItIsExcluded(t *testin
 	p.start(1, fmt.Sprintf("mkdir results data; yes | head -c %d | tee results/model >data/rows; echo x >results/note", snapshotBytes+1),
 		fields{"exclude": []string{"/data"}})
 	p.end()
-	index := p.outputIndex()
+	index := p.outputIndex(fields{"isResult": true})
 	equal(t, "files", index.Shadowed.paths(), "other/results/note")
 	equal(t, "named", fmt.Sprint(index.Skipped), "[{/results/model no-room}]")
 }

@@ -182,7 +182,7 @@ func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
 			equal(t, "reason", p.end().Reason, "disk-full")
 			equal(t, "the log names the setting", strings.Contains(p.log(), "storage of 2 MiB, so the command is stopped. Raise `resources.storage`"), true)
 			equal(t, "files", p.delivered(), "last")
-			equal(t, "the large file is named", strings.HasSuffix(p.outputIndex().Skipped[0].Path, folder+"/cache"), true)
+			equal(t, "the large file is named", strings.HasSuffix(p.outputIndex(fields{"isResult": true}).Skipped[0].Path, folder+"/cache"), true)
 		})
 	}
 }

@@ -78,3 +78,11 @@ func (c *Container) FindUnsaved(search unsaved.Search) (findings []unsaved.Findi
 	err = c.roundTrip(Order{Question: queryUnsavedFiles, Search: search}, unsaved.TimeLimit+queryTimeout, &findings)
 	return findings, err
 }
+
+// VolumeKeys returns unsaved.VolumeKeys, or nil if the container does not answer.
+func (c *Container) VolumeKeys() (keys []uint32) {
+	if c.roundTrip(Order{Question: queryVolumeKeys}, unsaved.TimeLimit+queryTimeout, &keys) != nil {
+		return nil
+	}
+	return keys
+}

@@ -22,6 +22,7 @@ const (
 	queryClean            = "clean"
 	queryPrivateLayout    = "layout"
 	queryUnsavedFiles     = "unsaved"
+	queryVolumeKeys       = "volume-keys"
 	queryMappedFiles      = "mapped"
 	queryLeftovers        = "leftovers"
 	queryRedirectedErrors = "errors"
@@ -107,6 +108,8 @@ func (f *first) answer(c command) {
 		answer = privateLayoutOf(f.root)
 	case queryUnsavedFiles:
 		answer = unsaved.Find(f.root, c.Search, unsaved.WrittenBytes()-f.writtenBefore.Load())
+	case queryVolumeKeys:
+		answer = unsaved.VolumeKeys(f.root)
 	case queryTorchFault:
 		answer = torchcheck.Read(f.root.TorchReport()).Reason
 	case queryMappedFiles:

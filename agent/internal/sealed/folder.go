@@ -29,6 +29,7 @@ type Folder struct {
 	// private has a Folder for each Area of an output. Such a Folder has only `work`, which is `filled` when the command begins.
 	private []*Folder
 	area    *Area
+	strays  *strayFolder // nil: snapshots have no stray files.
 
 	commandBegan atomic.Pointer[time.Time]
 	excluded     atomic.Pointer[exclusions]

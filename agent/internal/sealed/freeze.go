@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"dekuper.io/agent/internal/activity"
@@ -21,7 +22,7 @@ type FreezeResult struct {
 	Folders []FrozenFolder
 	// IsQuiet is false if inotify is unavailable and the files' metadata suggests that a save is under way.
 	IsQuiet bool
-	// ScratchBytes is how much of the home and temporary folders has yet to be sent.
+	// ScratchBytes is how much scratch data has yet to be sent.
 	ScratchBytes int64
 	// Paused is how long the task's processes were stopped.
 	Paused time.Duration
@@ -126,17 +127,21 @@ func (s *search) summarize() *FreezeResult {
 			part.writeFingerprint(hash)
 			folder.IsEmpty = folder.IsEmpty && part.isEmpty()
 		}
-		if f.work != "" && s.options.Ended {
-			// Only the final snapshot includes symlink targets and stray files, so its
-			// fingerprint must differ from that of the previous snapshot.
-			if strays := s.options.Strays; len(strays.Groups) > 0 {
-				fmt.Fprintln(hash, strays.FoundAt)
-				folder.IsEmpty = false
-			}
-			if links := len(listed.Links); links > 0 {
-				fmt.Fprintln(hash, links)
-				folder.IsEmpty = false
-			}
+		found := s.options.Strays
+		hasFiles := !folder.IsEmpty || slices.ContainsFunc(result.Folders, func(other FrozenFolder) bool { return !other.IsEmpty })
+		// A search after the instant finds all files that were written before it. A restart from nothing needs none.
+		if f.strays != nil && hasFiles && !s.options.Ended && s.options.FindStrays != nil {
+			found = s.options.FindStrays()
+		}
+		strays := f.listStrays(found)
+		strays.writeFingerprint(hash, s.options.Ended)
+		folder.IsEmpty = folder.IsEmpty && strays.isEmpty()
+		result.ScratchBytes += f.strays.unsentBytes(strays)
+		strays.close()
+		// Only the final snapshot includes symlink targets, so its fingerprint must differ from that of the previous snapshot.
+		if links := len(listed.Links); f.work != "" && s.options.Ended && links > 0 {
+			fmt.Fprintln(hash, links)
+			folder.IsEmpty = false
 		}
 		folder.Fingerprint = hex.EncodeToString(hash.Sum(nil))
 		result.Folders = append(result.Folders, folder)

@@ -32,6 +32,10 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	f.Restorer.state.dropPending()
 	f.Restorer.deletedInputs.ofSetup.release()
 	f.Restorer.deletedInputs = deletedInputs{}
+	if f.strays != nil {
+		f.strays.saved.chunks = nil
+		*f.strays = strayFolder{Folder: f.strays.Folder}
+	}
 	f.lock.Unlock()
 	for _, private := range f.private {
 		private.resetPrivateForNextRun()

@@ -32,6 +32,8 @@ const (
 	tooManyFiles = "too-many-files"
 	leftBehind   = "left-behind"
 	otherWorker  = "other-worker"
+	earlierPod   = "earlier-pod"
+	notSearched  = "not-searched"
 )
 
 // madeByTools are folders that tools create and can create again.

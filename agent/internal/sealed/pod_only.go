@@ -28,6 +28,8 @@ type podOnly struct {
 	Deleted []deletion   `json:"deleted,omitempty"`
 	// Aliases gives the real paths of the shadowed files whose names an index cannot have.
 	Aliases []alias `json:"aliases,omitempty"`
+	// Missing has stray files that the snapshot lacks, from the container's root. See oldestStrays.
+	Missing []string `json:"missing,omitempty"`
 }
 
 // deletion is an entry that a new pod has when its command starts, but that a command has removed.
@@ -75,7 +77,7 @@ func unescape(text string) string {
 }
 
 func (p *podOnly) isEmpty() bool {
-	return len(p.Links)+len(p.Folders)+len(p.Deleted)+len(p.Aliases) == 0
+	return len(p.Links)+len(p.Folders)+len(p.Deleted)+len(p.Aliases)+len(p.Missing) == 0
 }
 
 func (p *podOnly) addLink(link treeLink) {
@@ -145,6 +147,9 @@ func (p *podOnly) check() error {
 	entries := slices.AppendSeq(merged.deleted, merged.locations())
 	for _, entry := range p.Aliases {
 		entries = append(entries, location{path: unescape(entry.Path)})
+	}
+	for _, name := range p.Missing {
+		entries = append(entries, location{path: unescape(name)})
 	}
 	for _, entry := range entries {
 		if !isPodPath(entry.path) {

@@ -102,8 +102,20 @@ func (r *Restorer) RestoreShare(
 			return nil, report, err
 		}
 	}
+	var strays *union
+	if r.folder.strays != nil {
+		if strays, err = r.folder.strays.prepareRestore(trees); err != nil {
+			return nil, report, err
+		}
+		unions = append(unions, strays)
+	}
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
+	}
+	if strays != nil {
+		if err := r.folder.strays.finishRestore(indexes, strays); err != nil {
+			return nil, report, err
+		}
 	}
 	if r.folder.work == "" {
 		err = r.finishRestore(target.own, share.ownFolders(trees), sizes)

@@ -11,7 +11,7 @@ import (
 	"dekuper.io/agent/internal/activity"
 )
 
-// The home and temporary folders are a snapshot's scratch data. They are sent last, and get only the room and
+// Strays and the home and temporary folders are a snapshot's scratch data. They are sent last, and get only the room and
 // the time that the other folders leave. What does not fit is omitted in whole groups (see groupOf), because a
 // script would mistake part of a dataset for all of it.
 
@@ -88,18 +88,19 @@ func omitLargest(groups []*scratchGroup, budget int64, reason string, bytesOf fu
 	}
 }
 
-// sendScratch sends the home and temporary folders, and adds their entries to the output's listing. Their
+// sendScratch sends a capture of each folder, and adds their entries to the output's listing. Their
 // files never share a chunk with ordinary files. It returns the groups that it has omitted.
-func (c *Capturer) sendScratch(
+func sendScratch(
 	ctx context.Context,
 	s *snapshot,
+	folders []*Folder,
 	scratch []*capture,
 	output *listing,
 	options Wish,
 ) (omitted []*scratchGroup, err error) {
 	var all []*scratchGroup
 	groups := make([]map[string]*scratchGroup, len(scratch))
-	for i, private := range c.folder.private {
+	for i, private := range folders {
 		groups[i] = private.Capturer.groupScratch(scratch[i].listing, s)
 		all = slices.AppendSeq(all, maps.Values(groups[i]))
 	}
@@ -110,7 +111,7 @@ func (c *Capturer) sendScratch(
 	if options.ScratchBytes > 0 {
 		omitLargest(all, options.ScratchBytes, noTime, func(g *scratchGroup) int64 { return g.unsentBytes })
 	}
-	for i, private := range c.folder.private {
+	for i, private := range folders {
 		listed := scratch[i]
 		isOmitted := func(entry location) bool {
 			name, _ := groupOf(entry.path)
@@ -123,7 +124,8 @@ func (c *Capturer) sendScratch(
 		if err != nil {
 			return nil, err
 		}
-		if len(spoiled) > 0 && !options.Ended {
+		// Stray files are not held, so one growing log would keep its folder out of every snapshot.
+		if len(spoiled) > 0 && !options.Ended && private.area.Name != strayArea {
 			for file := range spoiled {
 				name, _ := groupOf(file.Path)
 				groups[i][name].omittedFor = unfinished
@@ -172,7 +174,7 @@ func (c *Capturer) nameOmitted(s *snapshot, index *tree, omitted []*scratchGroup
 	saved := c.folder.saved.storedScratch(s.has)
 	for _, group := range omitted {
 		reason, area := group.omittedFor, group.folder.area
-		if keepsEarlier && saved != nil && reason != noRoom {
+		if keepsEarlier && saved != nil && reason != noRoom && area.Name != strayArea {
 			earlier := saved.only(func(entry location) bool {
 				name, isHere := strings.CutPrefix(entry.path, area.prefix())
 				return isHere && group.contains(name)

@@ -42,8 +42,9 @@ type Wish struct {
 	IsCut   bool
 	// Watcher finds the files of a volume whose rewrite has begun by the time they are listed. It may be nil.
 	Watcher *activity.Watcher
-	// Strays are added to an output once the command has ended.
-	Strays Strays
+	// Strays are added to an output. While the command runs, Freeze calls FindStrays for newer ones, unless it is nil.
+	Strays     Strays
+	FindStrays func() Strays
 }
 
 // Report tells in what a snapshot differs from its folder.
@@ -87,7 +88,9 @@ func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish W
 		wish.Ended = found.hasEnded
 	}
 	isResult := c.folder.work != "" && wish.Ended
-	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.Strays.Groups) == 0) {
+	strays := c.folder.listStrays(wish.Strays)
+	defer strays.close()
+	if len(found.sources) == 0 || isEmpty && strays.isEmpty() {
 		return Report{}, c.sendNothing(out)
 	}
 	if isResult {
@@ -133,12 +136,13 @@ func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish W
 			file.Path, file.Work = file.copyAt.path, file.copyAt.isWork
 		}
 	}
-	if isResult {
-		if err := c.sendStrays(ctx, s, found.listing, wish); err != nil {
-			return Report{}, err
-		}
+	folders, allStrays := c.folder.private, slices.Clone(strays.Files)
+	if c.folder.strays != nil {
+		// Stray files come first, because they are more likely to be results.
+		folders = append([]*Folder{c.folder.strays.Folder}, folders...)
+		scratch = append([]*capture{{listing: strays.listing}}, scratch...)
 	}
-	omitted, err := c.sendScratch(ctx, s, scratch, found.listing, wish)
+	omitted, err := sendScratch(ctx, s, folders, scratch, found.listing, wish)
 	if err != nil {
 		return Report{}, err
 	}
@@ -151,6 +155,9 @@ func (c *Capturer) Snapshot(ctx context.Context, key *Key, out io.Writer, wish W
 			return Report{}, err
 		}
 		c.folder.saved.rememberScratch(index.only(c.folder.isPrivate), s.has)
+	}
+	if c.folder.strays != nil {
+		strays.describeIn(index, allStrays, wish.Ended)
 	}
 	report.Warnings = warnAbout(index.Skipped)
 	index.complete()

@@ -25,6 +25,8 @@ type tree struct {
 	PodOnly  *podOnly  `json:"podOnly,omitempty"`
 	// Restorable counts the entries at the end of Skipped and Unnamed that are only missing from a result.
 	Restorable int `json:"restorable,omitempty"`
+	// VolumePaths is set in the output of a run with several workers and a volume.
+	VolumePaths *volumePaths `json:"volumePaths,omitempty"`
 
 	deleted     []location // See deletion.
 	undelivered []treeSkip // See complete.

@@ -71,7 +71,8 @@ func (s *server) estimateActivity(name string) (sealed.Wish, task.State, activit
 		WithLeftovers: !state.IsQuickTry(time.Now()),
 		HasPeers:      len(state.Workers) > 1,
 		Partial:       estimate.Partial,
-		Strays:        s.saves.strays,
+		Strays:        s.strays.get(),
+		FindStrays:    s.findStrays,
 		Task: sealed.Task{
 			Pause:       s.main.Pause,
 			MappedFiles: s.main.MappedFiles,

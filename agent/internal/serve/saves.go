@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 
@@ -26,8 +27,6 @@ type saves struct {
 	attempt       int
 	isInSetup     bool
 	isTerminating bool
-	// strays has what the command wrote outside the saved folders, as found by reportUnsaved.
-	strays sealed.Strays
 	// pendingCommits holds one channel per program that is blocked in a commit, oldest first.
 	pendingCommits []chan error
 	// frozenCommitCount is how many of pendingCommits were requested before the files were last captured.
@@ -103,7 +102,7 @@ func (s *server) beginAttempt(order task.Order) error {
 	s.saves.watchers, s.saves.isTerminating = watchers, false
 	s.saves.attempt = order.Attempt
 	s.saves.isInSetup = isInSetup
-	s.saves.strays = sealed.Strays{}
+	s.strays.reset()
 	return nil
 }
 
@@ -114,6 +113,10 @@ func (s *server) onCommandStart(attempt int) error {
 		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
 	} else if err != nil {
 		return err
+	}
+	checkpoint, _ := os.ReadDir(s.root.Checkpoint())
+	if err := s.folders["output"].Restorer.PlaceStrays(len(checkpoint) > 0); err != nil {
+		fmt.Fprintf(s.log, "dekuper: Not all files outside /output were restored: %v\n", err)
 	}
 	go s.watchUnsaved(attempt)
 	return nil

@@ -39,7 +39,7 @@ type server struct {
 	root paths.Root
 	log  *task.Log
 	main *container.Container
-	// addPrivate gives the output the home and temporary folders of `main`, which must be ready.
+	// addPrivate gives the output the home, temporary and root folders of `main`, which must be ready.
 	addPrivate func()
 	store      *sealed.Store
 	mesh       *mesh.Mesh
@@ -48,6 +48,7 @@ type server struct {
 	callers    sessions.Set
 	tunnel     tunnel
 	saves      saves
+	strays     foundStrays
 	holders    atomic.Int32 // Open requests for `GET /events?hold=true`.
 
 	lock       sync.Mutex  // Guards the fields below.
@@ -109,7 +110,11 @@ func Serve(root paths.Root, peers string) error {
 	s.HoldSetupFilesWithin = s.folders["output"].Restorer.HoldSetupFilesWithin
 	s.ShellErrors = shellErrors
 	s.OnEnd = func() { s.reportUnsaved(true) }
-	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })
+	s.addPrivate = sync.OnceFunc(func() {
+		s.folders["output"].AddPrivate(main.Private...)
+		s.folders["output"].AddStrays(main.RootDir)
+	})
+	s.strays.reset()
 	s.saves.holds = map[string]heldFiles{}
 	s.tunnel.socket = root.DaemonSocket()
 	taskProxy := proxy.New(log, &s.Traffic)

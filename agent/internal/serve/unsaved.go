@@ -3,7 +3,11 @@ package serve
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"dekuper.io/agent/internal/sealed"
@@ -20,6 +24,7 @@ const (
 	searchIntervalFactor  = 1000
 
 	maxUnsavedWarnings = 20
+	maxKnownFolders    = 200
 )
 
 // watchUnsaved periodically warns about files that no snapshot includes, so that the user finds out while the
@@ -43,55 +48,113 @@ func (s *server) watchUnsaved(attempt int) {
 	}
 }
 
-// reportUnsaved looks for unsaved files, and warns about those that are at risk. After the command's end, it remembers
-// them for the final snapshot.
-func (s *server) reportUnsaved(hasEnded bool) {
+// foundStrays holds what the searches of the current attempt have found. It has its own lock, because a search runs
+// while Freeze has locked the folders.
+type foundStrays struct {
+	lock   sync.Mutex
+	latest sealed.Strays
+	// isFinal is true once the search after the command's end is in latest.
+	isFinal bool
+	// folders is the set for unsaved.Search.Known.
+	folders map[string]bool
+}
+
+func (f *foundStrays) reset() {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	f.latest, f.isFinal, f.folders = sealed.Strays{}, false, map[string]bool{}
+}
+
+func (f *foundStrays) get() sealed.Strays {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	return f.latest
+}
+
+func (f *foundStrays) set(found sealed.Strays, isFinal bool) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	if !f.isFinal {
+		f.latest, f.isFinal = found, isFinal
+	}
+}
+
+// search returns the unsaved files, with one group for each finding. ok is false if no command has started, or if its
+// container has died.
+func (s *server) search(search unsaved.Search) (findings []unsaved.Finding, groups []sealed.StrayGroup, ok bool) {
 	since := s.folders["output"].CommandStartedAt()
 	if since == nil {
-		return
+		return nil, nil, false
 	}
-	search := unsaved.Search{Since: *since, HasEnded: hasEnded, InVolumes: s.hasUnsavedVolume()}
+	s.strays.lock.Lock()
+	search.Since, search.Known = *since, slices.Collect(maps.Keys(s.strays.folders))
+	s.strays.lock.Unlock()
 	findings, err := s.main.FindUnsaved(search)
-	if err != nil {
-		return
-	}
 	inPod := func(path string) string {
 		return cmp.Or(strings.TrimPrefix(path, strings.TrimSuffix(string(s.root), "/")), "/")
 	}
-	strays := sealed.Strays{Dir: s.main.RootDir, FoundAt: time.Now()}
-	for at, finding := range findings {
+	s.strays.lock.Lock()
+	defer s.strays.lock.Unlock()
+	for _, finding := range findings {
 		group := sealed.StrayGroup{Path: inPod(finding.Path), Omitted: finding.Omitted}
 		for _, file := range finding.Files {
 			group.Files = append(group.Files, inPod(file))
+			if len(s.strays.folders) < maxKnownFolders {
+				s.strays.folders[filepath.Dir(file)] = true
+			}
 		}
-		strays.Groups = append(strays.Groups, group)
-		if at < maxUnsavedWarnings && (group.Omitted != "" || !hasEnded) {
-			s.warnOnce(fmt.Sprint(since, group.Path), "The command wrote %q (%s), %s", group.Path, finding.Size(), fateOf(group))
+		groups = append(groups, group)
+	}
+	return findings, groups, err == nil
+}
+
+// findStrays returns the stray files for a snapshot of the running command.
+func (s *server) findStrays() sealed.Strays {
+	if _, groups, ok := s.search(unsaved.Search{IsForSnapshot: true}); ok {
+		isOmitted := func(group sealed.StrayGroup) bool { return group.Omitted != "" }
+		s.strays.set(sealed.Strays{Groups: slices.DeleteFunc(groups, isOmitted)}, false)
+	}
+	return s.strays.get()
+}
+
+// reportUnsaved warns about the files that no snapshot includes. After the command's end, it remembers what it has
+// found for the final snapshot.
+func (s *server) reportUnsaved(hasEnded bool) {
+	findings, groups, ok := s.search(unsaved.Search{HasEnded: hasEnded, InVolumes: s.hasVolume(false)})
+	if !ok {
+		return
+	}
+	since, omitted := s.folders["output"].CommandStartedAt(), 0
+	for at, group := range groups {
+		if group.Omitted == "" || group.Omitted == sealed.StrayIsUnsearched {
+			continue
+		}
+		if omitted++; omitted <= maxUnsavedWarnings {
+			s.warnOnce(fmt.Sprint(since, group.Path), "The command wrote %q (%s), %s", group.Path, findings[at].Size(), fateOf(group))
 		}
 	}
 	if hasEnded {
-		s.saves.Lock()
-		defer s.saves.Unlock()
-		s.saves.strays = strays
+		found := sealed.Strays{Groups: groups}
+		if state, _ := s.Now(); len(state.Workers) > 1 && s.hasVolume(true) {
+			found.VolumeKeys = s.main.VolumeKeys()
+		}
+		s.strays.set(found, true)
 	}
 }
 
 func fateOf(group sealed.StrayGroup) string {
-	switch group.Omitted {
-	case "":
-		return "which a restart would lose. To keep it, save to /output."
-	case sealed.StrayIsInVolume:
+	if group.Omitted == sealed.StrayIsInVolume {
 		return "but a volume keeps only what the first worker writes."
 	}
 	return "which does not come back. To keep it, save to /output."
 }
 
-// hasUnsavedVolume reports whether this worker has only a copy of a volume that another worker saves.
-func (s *server) hasUnsavedVolume() bool {
+// hasVolume reports whether this worker has a named volume that is saved, or else only a copy of one.
+func (s *server) hasVolume(isSaved bool) bool {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	for name, volume := range s.volumes {
-		if !isCache(name) && !volume.isSavedByNode {
+		if !isCache(name) && volume.isSavedByNode == isSaved {
 			return true
 		}
 	}

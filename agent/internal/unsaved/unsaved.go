@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,8 +27,10 @@ const (
 	// TimeLimit bounds one search, because an image may hold a whole dataset.
 	TimeLimit = 20 * time.Second
 
-	// quickTimeLimit bounds the search after a command that has written little, since its result waits for that.
-	quickTimeLimit = 2 * time.Second
+	// After these limits, a search enters only the folders that are changed or known. quickTimeLimit applies after a
+	// command that has written little, since its result waits for that, and snapshotTimeLimit while a commit may wait.
+	quickTimeLimit    = 2 * time.Second
+	snapshotTimeLimit = 200 * time.Millisecond
 
 	minReportedCacheBytes = 64 << 20
 	// maxOmitted limits the findings that are only named.
@@ -36,9 +39,10 @@ const (
 	readOnlyMount = 1
 )
 
-// systemFolders hold programs, their state and their temporary files, by the Filesystem Hierarchy Standard.
-var systemFolders = strings.Fields(`bin boot dev etc lib lib32 lib64 libx32 run sbin usr
-	var/cache var/lib var/lock var/log var/run var/spool var/tmp`)
+// systemFolders hold programs, their state and their temporary files, by the Filesystem Hierarchy Standard. The rest
+// of /usr and /var is not among them, because images keep their own code in such places as /usr/src/app.
+var systemFolders = regexp.MustCompile(`^(boot|dev|run|usr/src/linux-[^/]*|var/(cache|lib|lock|log|run|spool|tmp)|` +
+	`(usr/(local/)?)?(s?bin|etc|lib(32|64|x32|exec)?)|usr/(local/)?(games|include|man|share|cuda(-[0-9.]+)?|[^/]*-linux-gnu))$`)
 
 // transientExtensions mark the files with which programs coordinate, or that they can make again.
 var transientExtensions = []string{".lock", ".pid", ".pyc", ".tmp"}
@@ -52,6 +56,10 @@ type Search struct {
 	HasEnded bool
 	// InVolumes includes the named volumes, of which this worker has only a copy.
 	InVolumes bool
+	// IsForSnapshot asks only for the files that a snapshot of the running command includes.
+	IsForSnapshot bool
+	// Known lists folders in which earlier searches have found files.
+	Known []string
 }
 
 // Finding is an unsaved file, or the deepest folder that contains a group of them, with their total size.
@@ -59,7 +67,7 @@ type Finding struct {
 	Path string
 	// Bytes is the total size of the unsaved files at Path.
 	Bytes int64
-	// Files has their paths, once the command has ended, unless Omitted says why a result does not get them.
+	// Files has their paths, unless Omitted says why a result does not get them. In a volume, it has those that are work.
 	Files   []string
 	Omitted string
 
@@ -80,10 +88,15 @@ func (f Finding) Size() string {
 // finder holds the state of one search for unsaved files.
 type finder struct {
 	Search
-	root            paths.Root
-	startDir        string
-	skipped         []string
-	deadline        time.Time
+	root     paths.Root
+	startDir string
+	skipped  []string
+	deadline time.Time
+	// unchangedDeadline ends the search of the folders that are neither changed nor in isKnown.
+	unchangedDeadline time.Time
+	isKnown           map[string]bool
+	// unsearched is the first path for which there was no time.
+	unsearched      string
 	findingsByGroup map[string]*Finding
 	// isQuick skips the folders in which only large files are reported.
 	isQuick bool
@@ -97,7 +110,7 @@ type finder struct {
 // written is how many bytes the command wrote, as measured by WrittenBytes. If the command has ended and
 // wrote less than MinReportedBytes, the search skips the system's folders and the caches, which are most of an image.
 func Find(root paths.Root, search Search, written int64) []Finding {
-	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), findingsByGroup: map[string]*Finding{}}
+	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit)}
 	f.skipped = append(root.Mounts(), root.Input(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
@@ -112,21 +125,37 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 		f.startDir = ""
 	}
 	// A count of zero means that the kernel keeps no I/O statistics, so anything may have been written.
-	if f.isQuick = search.HasEnded && written < MinReportedBytes && written != 0; f.isQuick {
-		f.deadline = time.Now().Add(quickTimeLimit)
+	f.isQuick, f.unchangedDeadline = search.HasEnded && written < MinReportedBytes && written != 0, f.deadline
+	if search.IsForSnapshot {
+		f.isQuick, f.unchangedDeadline = true, time.Now().Add(snapshotTimeLimit)
+	} else if f.isQuick {
+		f.unchangedDeadline = time.Now().Add(quickTimeLimit)
+	}
+	return f.find()
+}
+
+func (f *finder) find() (findings []Finding) {
+	root := f.root
+	f.findingsByGroup, f.isKnown = map[string]*Finding{}, map[string]bool{}
+	for _, folder := range f.Known {
+		for ; !f.isKnown[folder]; folder = filepath.Dir(folder) {
+			f.isKnown[folder] = true
+		}
 	}
 	if f.startDir != "" {
 		f.walk(f.startDir, f.startDir, 1)
 		f.skipped = append(f.skipped, f.startDir)
 	}
 	f.walk(string(root), string(root), 1)
-	if search.InVolumes {
+	if f.InVolumes {
 		for _, mount := range root.Mounts() {
 			f.walkOmitted(mount, 1, sealed.StrayIsInVolume)
 		}
 	}
+	if f.HasEnded && f.unsearched != "" {
+		findings = append(findings, Finding{Path: f.unsearched, Omitted: sealed.StrayIsUnsearched})
+	}
 	f.walkSaved(root.Input(), root.Input()) // Last, because a dataset may use up the time.
-	var findings []Finding
 	for _, group := range slices.Sorted(maps.Keys(f.findingsByGroup)) {
 		if finding := f.findingsByGroup[group]; finding.Bytes >= finding.minBytes {
 			findings = append(findings, *finding)
@@ -150,6 +179,9 @@ func (f *finder) walk(folder, group string, minBytes int64) {
 		return
 	}
 	for path, entry := range f.searchableEntries(folder) {
+		if finding := f.findingsByGroup[group]; f.IsForSnapshot && finding != nil && finding.Omitted == sealed.StrayIsCrowded {
+			return
+		}
 		isHidden := strings.HasPrefix(entry.Name(), ".")
 		switch {
 		case !entry.IsDir() && minBytes == 1 && (isHidden || slices.Contains(transientExtensions, filepath.Ext(path))):
@@ -184,7 +216,7 @@ func (f *finder) walkOmitted(folder string, minBytes int64, reason string) {
 
 func (f *finder) isSystemFolder(path string) bool {
 	name, _ := filepath.Rel(string(f.root), path)
-	return slices.Contains(systemFolders, name)
+	return systemFolders.MatchString(name)
 }
 
 // walkSaved looks for subfolders that snapshots exclude, such as caches, inside a folder that is otherwise
@@ -213,27 +245,34 @@ func (f *finder) walkSaved(top, folder string) {
 	}
 }
 
-// searchableEntries returns a folder's entries with their full paths. It returns none for a read-only mount, or
-// after the deadline. Files and changed folders come first, so that a dataset in the image cannot use up the time.
+// searchableEntries returns a folder's entries with their full paths. It returns none for a read-only mount, and
+// stops at the deadlines. Files and changed folders come first, so that a dataset in the image cannot use up the time.
 func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry] {
 	var mount syscall.Statfs_t
 	var all []os.DirEntry
-	if time.Now().Before(f.deadline) && syscall.Statfs(folder, &mount) == nil && mount.Flags&readOnlyMount == 0 {
+	if syscall.Statfs(folder, &mount) == nil && mount.Flags&readOnlyMount == 0 {
 		all, _ = os.ReadDir(folder)
 	}
 	var changed, unchanged []os.DirEntry
 	for _, entry := range all {
-		if entry.IsDir() && !f.isChanged(entry) {
+		if entry.IsDir() && !f.isKnown[filepath.Join(folder, entry.Name())] && !f.isChanged(entry) {
 			unchanged = append(unchanged, entry)
 		} else {
 			changed = append(changed, entry)
 		}
 	}
 	return func(yield func(string, os.DirEntry) bool) {
-		for _, entry := range append(changed, unchanged...) {
+		for at, entry := range append(changed, unchanged...) {
 			name, path := entry.Name(), filepath.Join(folder, entry.Name())
 			isSkipped := name == "__pycache__" || strings.HasPrefix(name, ".dekuper") || slices.Contains(f.skipped, path)
-			if !isSkipped && (time.Now().After(f.deadline) || !yield(path, entry)) {
+			if isSkipped {
+				continue
+			}
+			if now := time.Now(); now.After(f.deadline) || at >= len(changed) && now.After(f.unchangedDeadline) {
+				f.unsearched = cmp.Or(f.unsearched, path)
+				return
+			}
+			if !yield(path, entry) {
 				return
 			}
 		}
@@ -262,7 +301,11 @@ func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes
 		f.findingsByGroup[group] = finding
 	}
 	finding.Bytes += info.Size()
-	if finding.Omitted == "" && f.HasEnded {
+	if finding.Omitted == sealed.StrayIsInVolume && minBytes == 1 {
+		if len(finding.Files) < sealed.MaxStrayFiles && !byproducts.MatchString(path[len(group):]) {
+			finding.Files = append(finding.Files, path)
+		}
+	} else if finding.Omitted == "" {
 		finding.Files = append(finding.Files, path)
 		// Part of a folder would be mistaken for all of it.
 		if f.fileCount++; f.fileCount > sealed.MaxStrayFiles {

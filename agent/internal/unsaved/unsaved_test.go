@@ -4,21 +4,28 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sealed"
 )
 
-// findAmong creates small files, and returns what is reported of them while the command runs and after its end.
-func findAmong(t *testing.T, start, files string) (reports []string) {
+func rootWith(t *testing.T, files string) string {
 	root := t.TempDir()
 	for file := range strings.FieldsSeq(files) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(root+file), 0o755), os.WriteFile(root+file, []byte("x"), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return root
+}
+
+// findAmong creates small files, and returns what is reported of them while the command runs and after its end.
+func findAmong(t *testing.T, start, files string) (reports []string) {
+	root := rootWith(t, files)
 	t.Chdir(root + start)
 	for _, hasEnded := range []bool{false, true} {
 		search := Search{Since: time.Now().Add(-time.Hour), Private: []string{root + "/tmp"}, HasEnded: hasEnded}
@@ -63,7 +70,46 @@ func TestWritesToAVolumeAreNamedOnlyAtAWorkerWhoseCopyIsNotSaved(t *testing.T) {
 		t.Errorf("the first worker found %v", found)
 	}
 	search.InVolumes = true
-	if found := Find(paths.Root(root), search, 4); len(found) != 1 || found[0].Omitted != "other-worker" || found[0].Files != nil {
+	if found := Find(paths.Root(root), search, 4); len(found) != 1 || found[0].Omitted != "other-worker" {
 		t.Errorf("another worker found %v", found)
+	}
+}
+
+func TestOnlyTheProgramFoldersOfUsrBelongToTheSystem(t *testing.T) {
+	const files = `/input/train.py /usr/src/app/model /usr/bin/a /usr/libexec/a /usr/share/a /usr/include/a /usr/local/bin/a
+		/usr/local/lib/a /usr/local/share/a /usr/local/cuda-13.0/a /usr/src/linux-headers/a /var/app/lib/model`
+	for _, got := range findAmong(t, "/input", files) {
+		if got != "/usr/src/app/model 1 B, /var/app/lib/model 1 B" {
+			t.Errorf("found %s", got)
+		}
+	}
+}
+
+func TestASearchThatIsOutOfTimeEntersChangedAndKnownFoldersAndNamesTheRest(t *testing.T) {
+	root := rootWith(t, "/results/part /opt/known/part /srv/unknown/part")
+	if err := errors.Join(os.Chtimes(root+"/opt", time.Time{}, time.Unix(1, 0)), os.Chtimes(root+"/srv", time.Time{}, time.Unix(1, 0))); err != nil {
+		t.Fatal(err)
+	}
+	search := Search{Since: time.Now().Add(-time.Hour), HasEnded: true, Known: []string{root + "/opt/known"}}
+	var found []string
+	for _, finding := range (&finder{Search: search, root: paths.Root(root), deadline: time.Now().Add(time.Hour)}).find() {
+		found = append(found, strings.TrimPrefix(finding.Path, root)+finding.Omitted)
+	}
+	if !slices.Equal(found, []string{"/opt/known/part", "/results/part", "/srv" + sealed.StrayIsUnsearched}) {
+		t.Errorf("found %s", found)
+	}
+}
+
+func TestLogsAndCachesInAVolumeAreNoWorkOfAnotherWorker(t *testing.T) {
+	root := rootWith(t, `/data/part-1 /data/rank1.log /data/a.lock /data/tb/events.out.tfevents.1.worker-1 /data/.cache/a
+		/data/set/cache-0123456789abcdef.arrow /data/triton/a/kernel /data/wandb/run-1/a`)
+	t.Setenv("DEKUPER_VOLUMES", "/data")
+	t.Chdir(root)
+	found := Find(paths.Root(root), Search{Since: time.Now().Add(-time.Hour), HasEnded: true, InVolumes: true}, 4)
+	if len(found) != 1 || !slices.Equal(found[0].Files, []string{root + "/data/part-1"}) {
+		t.Errorf("found %v", found)
+	}
+	if keys := VolumeKeys(paths.Root(root)); len(keys) != 8 || !slices.Contains(keys, sealed.PathKey("/data/part-1")) {
+		t.Errorf("the keys are %v", keys)
 	}
 }

@@ -225,6 +225,7 @@ export {
   encoded,
   joined,
   loadingSeconds,
+  MAX_VOLUME_KEYS,
   openBundle,
   openIndex,
   openRoot,

@@ -9,7 +9,7 @@ import {
   type TreeIndex,
   utf8Length,
 } from "@dekuper/protocol";
-import { lossTestFor, type SkippedEntry } from "../model/skipped-files.ts";
+import { lossTestFor, type SkippedEntry, volumeGapTestFor } from "../model/skipped-files.ts";
 import { isMarkerFile } from "./index-copy.ts";
 import type { EntryOrigin } from "./output-copy.ts";
 import { logPath, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
@@ -66,6 +66,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
     unnamed: 0,
   };
   const [places, hidden] = [new UsedPaths(), new UsedPaths()];
+  const isVolumeGap = volumeGapTestFor(workers.map(({ index }) => index));
   for (const { rank, index, log } of workers) {
     if (log !== undefined) layout.files.push(fileFromRanges(logPath(rank), log.map(wholeChunk)));
     if (index === undefined) continue;
@@ -124,7 +125,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
       if (staysInside(path, target))
         place(path, (placed) => layout.links.push({ path: placed, target, origin: originOf(work) }));
       else skip({ path: own + path, reason: "link-outside" }, !work);
-    const isLoss = lossTestFor(index);
+    const isLoss = lossTestFor(index, isVolumeGap);
     for (const { path, reason } of index.skipped) {
       const shown = (path.startsWith("/") ? own.replace("/", ":") : own) + printable(path);
       skip({ path: shown, reason }, isLoss({ path, reason }));

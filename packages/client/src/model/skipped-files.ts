@@ -1,7 +1,7 @@
 /** Explains why entries are not in a result, and decides which of them are a loss. */
 
 import { parentsOf } from "@dekuper/project/files";
-import type { TreeIndex } from "@dekuper/protocol";
+import { MAX_VOLUME_KEYS, type TreeIndex } from "@dekuper/protocol";
 
 /** An entry that was left out of a result. */
 export interface SkippedEntry {
@@ -21,6 +21,8 @@ const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
   "no-room": "it did not fit into output.maxSize beside the output",
   "too-many-files": "it has too many files for a folder outside the output",
   "other-worker": "a volume keeps only what the first worker writes",
+  "earlier-pod": "an earlier pod wrote it, and its folder did not reach the new one",
+  "not-searched": "there was no time to search it and later folders for new files",
 };
 
 /** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
@@ -29,11 +31,23 @@ export const describeSkippedFile = ({ reason }: Pick<SkippedEntry, "reason">): s
     ? (SKIP_REASON_MESSAGES[reason] as string)
     : reason.replaceAll("-", " ");
 
+/** Returns a test for whether the saved volumes are known to lack the file with a key. */
+export function volumeGapTestFor(indexes: readonly (TreeIndex | undefined)[]): (key: number) => boolean {
+  const lists = indexes.map((index) => index?.volumePaths?.saved).filter((keys) => keys !== undefined);
+  const saved = new Set(lists.flat());
+  // A full list says nothing about larger keys.
+  const limit = Math.min(...lists.map((keys) => keys[MAX_VOLUME_KEYS - 1] ?? Infinity));
+  return (key) => lists.length > 0 && key < limit && !saved.has(key);
+}
+
 /**
  * Returns a test for whether a skipped entry of one worker's output is work that the user does not get. Entries from outside
  * /output and the working folder have absolute paths. A reason that only a newer agent knows counts as a loss.
  */
-export function lossTestFor(index: TreeIndex): (entry: SkippedEntry) => boolean {
+export function lossTestFor(
+  index: TreeIndex,
+  isVolumeGap: (key: number) => boolean,
+): (entry: SkippedEntry) => boolean {
   let listed: Set<string> | undefined;
   const isListed = (path: string): boolean => {
     const { files = [], links = [], folders = [] } = index.shadowed ?? {};
@@ -49,8 +63,10 @@ export function lossTestFor(index: TreeIndex): (entry: SkippedEntry) => boolean 
       case "special":
       case "link-to-input":
       case "left-behind":
-      case "other-worker": // Often the same download as the first worker's.
+      case "not-searched": // Nothing shows that the command wrote there.
         return false;
+      case "other-worker": // It may be the same download as the first worker's.
+        return index.volumePaths?.unsaved?.[path]?.some(isVolumeGap) ?? false;
       case "name": // The working folder's entry gives way to that of /output.
         return !isListed(path);
       case "no-room": // With a relative path, it is an input that the command has renamed.

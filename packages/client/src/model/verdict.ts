@@ -37,7 +37,9 @@ export function incompleteResultError({
       : incomplete(
           `it lacks ${list} (${describeSkippedFile(first)}).`,
           { files: lost.length },
-          "Write what you need to /output as plain files, and name the rest under `output.exclude`.",
+          first.reason === "other-worker"
+            ? "Let worker 0 write the volume, or write to /output. Name scratch files under `output.exclude`."
+            : "Write what you need to /output as plain files, and name the rest under `output.exclude`.",
         );
   }
   if (missing.length > 0)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TreeIndex } from "@dekuper/protocol";
+import { MAX_VOLUME_KEYS, type TreeIndex } from "@dekuper/protocol";
 import { layoutOf } from "../../src/data/layout.ts";
 import type { Incident } from "../../src/model/incidents.ts";
 import { incompleteResultError, judgeEnd, resultExitCode } from "../../src/model/verdict.ts";
@@ -8,8 +8,9 @@ import { incompleteResultError, judgeEnd, resultExitCode } from "../../src/model
 const statement = { outcome: "Success", exitCode: 0 } as const;
 const aFile = (path: string) => ({ path, size: 0, mode: 0o644, mtime: 0, parts: [] });
 
+const empty = { version: 1 as const, parts: [], files: [], links: [], folders: [], skipped: [], unnamed: 0 };
+
 function exitCodeWithout(path: string, reason: string, more: Partial<TreeIndex> = {}): number {
-  const empty = { version: 1 as const, parts: [], files: [], links: [], folders: [], unnamed: 0 };
   const { lost } = layoutOf([{ rank: 1, index: { ...empty, skipped: [{ path, reason }], ...more } }]);
   return resultExitCode({ statement, lost });
 }
@@ -26,6 +27,7 @@ describe("a command that has exited with 0", () => {
       ["/results/model.pt", "no-room"],
       ["/root/.cache/nanochat/model.pt", "no-room"],
       ["/root/samples", "too-many-files"],
+      ["/results/part-1", "earlier-pod"],
       ["model.pt", "from-a-newer-agent"],
     ] as const)
       assert.equal(exitCodeWithout(path, reason), 1, `${path} ${reason}`);
@@ -39,6 +41,7 @@ describe("a command that has exited with 0", () => {
       ["/root/.cache/kagglehub", "too-many-files"],
       ["/usr/lib", "left-behind"],
       ["/data/corpus", "other-worker"],
+      ["/opt/images", "not-searched"],
       ["ray.sock", "special"],
       ["data", "link-to-input"],
       ["renamed-dataset", "no-room"],
@@ -55,6 +58,28 @@ describe("a command that has exited with 0", () => {
     assert.equal(exitCodeWithLink("wandb/debug-core.log", "/root/.cache/wandb/logs/core.log"), 0);
     assert.equal(exitCodeWithLink("latest", "/checkpoint/step-5"), 0);
     assert.equal(exitCodeWithLink("data", "/mnt/data", {}, true), 0);
+  });
+
+  it("is no success if another worker wrote files to a volume that the first worker's copy lacks", () => {
+    const errorFor = (saved: number[] | undefined, written: number[]) => {
+      const skipped = [{ path: "/data", reason: "other-worker" }];
+      return incompleteResultError(
+        layoutOf([
+          { rank: 0, index: { ...empty, ...(saved && { volumePaths: { saved } }) } },
+          { rank: 1, index: { ...empty, skipped, volumePaths: { unsaved: { "/data": written } } } },
+        ]),
+      )?.message;
+    };
+    assert.equal(
+      errorFor([1, 2], [2, 3]),
+      "The result is incomplete: it lacks worker-1:/data (a volume keeps only what the first worker writes).",
+    );
+    assert.ok(errorFor([], [1]), "the first worker wrote nothing");
+    assert.equal(errorFor([1, 2, 3], [2, 3]), undefined, "the same download");
+    assert.equal(errorFor(undefined, [1]), undefined, "the first worker has no list");
+    const full = Array.from({ length: MAX_VOLUME_KEYS }, (_, at) => 2 * at);
+    assert.equal(errorFor(full, [2, 2 * MAX_VOLUME_KEYS + 1]), undefined, "a key beyond a full list");
+    assert.ok(errorFor(full, [3]), "a key within a full list");
   });
 
   it("is no success if a provider's result is missing", () => {

@@ -108,7 +108,15 @@ const podOnlySchema = z.object({
   folders: z.array(folderSchema.extend({ path: z.string(), implied: z.literal(true).optional() })),
   deleted: z.array(z.object({ path: z.string(), work: fromWorkdirSchema })),
   aliases: z.array(z.object({ alias: z.string(), path: z.string() })),
+  /** Files outside the saved folders that an earlier pod wrote, and that this tree lacks. */
+  missing: z.array(z.string()),
 });
+
+/** A worker lists only this many of its volumes' files: those with the smallest keys. */
+export const MAX_VOLUME_KEYS = 50_000;
+
+/** Short hashes of the paths of files in volumes, in ascending order. */
+const volumeKeysSchema = z.array(count(2 ** 32 - 1)).max(MAX_VOLUME_KEYS);
 
 /** A tree's index, which lists every entry of the folder and where its content is stored. */
 const indexSchema = z.object({
@@ -120,6 +128,11 @@ const indexSchema = z.object({
   shadowed: entriesSchema.partial().optional(),
   /** Entries that are restored into pods, but never written to the user's disk. */
   podOnly: podOnlySchema.partial().optional(),
+  /** The first worker lists its volumes' files in `saved`. The others list their new ones in `unsaved`, by path in `skipped`. */
+  volumePaths: z
+    .object({ saved: volumeKeysSchema, unsaved: z.record(z.string(), volumeKeysSchema) })
+    .partial()
+    .optional(),
   /**
    * Up to 1,000 entries that were left out; `unnamed` counts the rest. A newer agent may give reasons that are not in
    * `skipReasons`.
