@@ -87,3 +87,22 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
     assert.equal(foundIn(await user.release("train", run)), "far=0 near=1");
   });
 });
+
+describe("another worker's files in a volume", { concurrency: true }, () => {
+  const fillVolume = async (script: string) => {
+    const { user } = await network.consumer();
+    const task = user.task("fill", script, { workers: 2, volumes: { data: "/data" } });
+    return user.start("run", task, "--yes", "--wait");
+  };
+
+  it("make a result incomplete if the first worker's copy lacks them", async () => {
+    const run = await fillVolume("echo rows >/data/shard-$NODE_RANK");
+    await run.until(/The result is incomplete: it lacks worker-1:\S*\/data\/shard-1/);
+    assert.equal(await run.ended, 1);
+  });
+
+  it("are no loss if each worker downloads the same file, and keeps its own log", async () => {
+    const run = await fillVolume("echo rows >/data/corpus; echo done >/data/rank-$NODE_RANK.log");
+    assert.equal(await run.ended, 0);
+  });
+});
