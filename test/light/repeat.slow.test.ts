@@ -187,6 +187,14 @@ describe("the record of a run", { concurrency: 2 }, () => {
     await user.run("repeat", "grid-2", "--wait", "--detach", "--to", "again");
     await user.run("attach", "grid-2-repeat");
     assert.equal(user.read("again/output/model.txt"), "2\n");
+    assert.match(
+      await user.run("repeat", "./again", "--dry-run", "--", "--lr", "a b"),
+      /sh fit.sh --lr 'a b'/,
+    );
+    assert.match(
+      await user.start("repeat", "./again", "--dry-run", "--env", "Rate=3").said(),
+      /no variable Rate/,
+    );
     assert.match(await user.run("list", "--name", "grid-2"), /^grid-2 +0x/m);
   });
 

@@ -96,7 +96,7 @@ export function projectAt(
   return { root, files: projectFiles(root), folder: relativePosixPath(root, here), isLoose };
 }
 
-const sweepVariableNames = ({ sweep = [] }: ScriptOptions): string[] =>
+export const sweepVariableNames = ({ sweep = [] }: Pick<ScriptOptions, "sweep">): string[] =>
   sweep.map((one) => one.replace(/=.*/s, ""));
 
 /** Infers a task for an arbitrary command. No task file is written at the returned `path`. */

@@ -260,14 +260,14 @@ def run_commands(commands: Iterable[str | Sequence[str]], file: Path | None = No
     return sweep(file or "", {}, _commands="\n".join(line.strip() for line in lines) + "\n", **options)
 
 
-def repeat(earlier: Run | Path, **options: Any) -> Run:
+def repeat(earlier: Run | Path, args: Sequence[object] = (), **options: Any) -> Run:
     """Launches a run again, with the code, variables and package versions that it had.
 
-    `earlier` is a run, its name or its result folder. The options are those of `run` that `dekuper repeat` has, and
-    `files`.
+    `earlier` is a run, its name or its result folder, and `args` are added to its command. The options are those of
+    `run` that `dekuper repeat` has, and `files`.
     """
     named = earlier.id if isinstance(earlier, Run) else os.fspath(earlier)
-    return launch("repeat", ["--", named], options)[0]
+    return launch("repeat", _task_words(named, args), options)[0]
 
 
 def compare(one: str | Run, other: str | Run, *metrics: str) -> Json:

@@ -35,7 +35,7 @@ export const deleteRuns: Handler = async (context, texts) => {
         const what = second ? plural(deleted.length, "run") : `${first.name} (${shortRunId(first)})`;
         const where = pending.length > 0 ? "on this machine" : "here and at the providers";
         out.paragraph(`Deleted ${what} ${where}. Result folders and volumes stay.`);
-      } else if (pending.length === 0) out.line("The providers have confirmed all deletions.");
+      } else if (pending.length === 0) out.line("No deletion is waiting for a provider.");
       printPendingDeletions(out, pending);
       if (pending.length > 0) out.next("dekuper delete");
       else if (first === undefined) out.next("dekuper delete RUN");

@@ -5,12 +5,13 @@ const OTHER_FLAG =
   /--(input|with|extra|apt|setup|image-torch|ask-network|slurm|save|resume|earlier|previous|trust-saved)(?![\w-])/;
 
 export const repeatCommand = (runOptions: NonNullable<CommandDefinition["options"]>): CommandDefinition => ({
-  usage: "repeat <run>",
-  forms: ["[options] RUN", "[options] RESULT_FOLDER"],
+  usage: "repeat <run> [arguments...]",
+  forms: ["[options] RUN [-- ARGUMENTS...]", "[options] RESULT_FOLDER"],
   about: "launch a run again with the code, variables and package versions that it had",
   summary: "launch a run again, with the same code and versions",
   examples: [
     "dekuper repeat train --dry-run",
+    "dekuper repeat train -- --epochs 2",
     "dekuper repeat train --sweep seed=1,2,3",
     "dekuper repeat ./train-1234abcd --files ~/study --env HF_TOKEN",
   ],

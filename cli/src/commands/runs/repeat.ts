@@ -1,10 +1,12 @@
 /** `dekuper repeat RUN`: launches a run's task again, with the code and the versions that it had. */
 
 import { differencesOf, type Provenance } from "@dekuper/client/internal/runs";
-import { shellQuote } from "@dekuper/protocol";
+import { withArguments } from "@dekuper/project/command";
+import { DekuperError, shellQuote, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { findRun, findRunOrGroup, shortRunId } from "../../runs/find-run.ts";
+import { sweepVariableNames } from "../../task/find-task.ts";
 import { resolveNodeFlags } from "../../task/provider-flags.ts";
 import { type ResolvedTask, taskFlagsOf } from "../../task/task-flags.ts";
 import { formatRunCommand, type TaskCommandLineFlags, variableNamesOf } from "../../task/typed-task.ts";
@@ -24,7 +26,12 @@ export async function repeatedTaskOf(
   context: CommandContext,
   text: string,
   flags: TaskCommandLineFlags & Pick<RepeatFlags, "files">,
+  args: readonly string[] = [],
 ): Promise<RepeatedTask> {
+  if ((flags.afterDashes ?? 0) < args.length)
+    throw new DekuperError("USAGE", "A repeat takes one run, and more arguments for its command after --.", {
+      hint: `dekuper repeat ${[text, "--", ...args].map(shellQuote).join(" ")}`,
+    });
   const session = await context.session();
   const typed = taskFlagsOf(context);
   const values = (typed.env ?? []).map(
@@ -38,7 +45,10 @@ export async function repeatedTaskOf(
     find: (name) => findRunOrGroup(session, name),
     signal: context.signal,
   });
-  const { path, file, original, derivedFrom } = repeat;
+  await using cleanup = new AsyncDisposableStack();
+  const { path, original, derivedFrom } = cleanup.use(repeat);
+  const file = withMoreArguments(repeat.file, args, flags);
+  warnOfNewVariables(context, original, variableNamesOf(typed) ?? []);
   const nodes = await resolveNodeFlags(context);
   const source = shellQuote(repeat.source);
   const files = flags.files === undefined ? "" : ` --files ${shellQuote(flags.files)}`;
@@ -46,7 +56,8 @@ export async function repeatedTaskOf(
     formatRunCommand([], { ...flags, ...nodes, env, afterDashes: undefined }, true, context.env).replace(
       "dekuper run",
       () => `dekuper repeat ${source}${files}`,
-    );
+    ) + (args.length > 0 ? ` -- ${args.map(shellQuote).join(" ")}` : "");
+  const kept = cleanup.move();
   context.out.caller = { ...context.out.caller, hasFile: false };
   return {
     task: {
@@ -56,12 +67,30 @@ export async function repeatedTaskOf(
       approveWith: `dekuper approve --repeat ${source}`,
     },
     original,
-    [Symbol.asyncDispose]: () => repeat[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => kept.disposeAsync(),
   };
 }
 
-export const repeat: Handler<RepeatFlags> = async (context, [text = ""], flags) => {
-  await using repeated = await repeatedTaskOf(context, text, flags);
+/** The arguments go after the run's own, where most programs let the later value win. */
+function withMoreArguments(file: TaskFile, args: readonly string[], flags: TaskCommandLineFlags): TaskFile {
+  if (args.length === 0) return file;
+  if (file.roles !== undefined)
+    throw new DekuperError("USAGE", "A repeat of a task with roles takes no arguments.", {
+      hint: "Vary it with --env.",
+    });
+  return withArguments(file, args, { variables: sweepVariableNames(flags) });
+}
+
+/** A mistyped name would pay for the same experiment again. */
+function warnOfNewVariables({ out }: CommandContext, original: Provenance, names: readonly string[]): void {
+  const known = Object.keys(original.env);
+  const added = names.filter((name) => !known.includes(name));
+  if (added.length > 0 && known.length > 0 && !original.moreEnv)
+    out.warn(`${original.name} had no variable ${added.join(" or ")}. It had ${known.join(", ")}.`);
+}
+
+export const repeat: Handler<RepeatFlags> = async (context, [text = "", ...args], flags) => {
+  await using repeated = await repeatedTaskOf(context, text, flags, args);
   const result = await run(context, [], { ...flags, prepared: repeated.task });
   const isPinned = !taskFlagsOf(context).rebuild;
   return isPinned && !flags.dryRun && !flags.detach

@@ -24,7 +24,6 @@ import { parseNetworkText, walletClientOf } from "../chain/network-client.ts";
 import { readLabFolders } from "../lease/order/lab-folders.ts";
 import { withOfferedRepairHosts } from "../lease/order/repair-hosts.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import type { RepeatableRun } from "../model/provenance.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import { fullAccountOf } from "../run/account-view.ts";
@@ -57,7 +56,6 @@ import { paymentFolder } from "./payment-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
 import { keepArchive } from "./provenance/archive.ts";
 import type { SourceSearch } from "./provenance/find-sources.ts";
-import { writeRecordFiles } from "./provenance/record-files.ts";
 import type { Repeat, RepeatOptions } from "./provenance/repeat.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { copyKeptResults, inSweepFolder, setAside, sweepFoldersOf } from "./sweep-folder.ts";
@@ -165,8 +163,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
         words: describeTakeover(records[0] as RunRecord),
         ids: records.flatMap(({ id, task }) => (task ? id : [])),
       }));
-  const saveProvenance = (result: string, run: RepeatableRun) => writeRecordFiles(folder, result, run);
-  const files = { ...createDiskFiles(folder, store, env), saveProvenance };
+  const files = createDiskFiles(folder, store, env);
   const host = { clock: systemClock, store, locks, files, here: originHere, onTakeover };
   const dekuper = new NodeDekuper(
     host,

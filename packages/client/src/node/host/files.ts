@@ -21,6 +21,7 @@ import { readOutputCopy } from "../output-copy.ts";
 import { indexHostsOf } from "../package-index.ts";
 import { plainFolderSink } from "../plain-folder-sink.ts";
 import { archivePath } from "../provenance/archive.ts";
+import { writeRecordFiles } from "../provenance/record-files.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
@@ -96,6 +97,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     requireFree: async (folder, salt) => void (await folderSink(folder, { salt })),
     output: (record, folder = record.folder ?? defaultFolder(record)) => sinkFor(record, resolve(folder)),
     plainFolder: plainFolderSink,
+    saveProvenance: (folder, run) => writeRecordFiles(state, folder, run),
     outputCopy: async (record) => {
       const { folder } = record;
       const later = folder === undefined ? undefined : await laterIn(folder, record);

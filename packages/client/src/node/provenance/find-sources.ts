@@ -62,7 +62,10 @@ export async function findSources(
   if (found !== undefined) return { sources: await sourcesOfRuns(search, found) };
   if (folders.length === 0) throw notRepeatableError({ name: text }, "it has no record/run.json");
   const first = await readRecordFile(folders[0] as string);
-  if (folders[0] !== text && first.task?.replica === undefined) throw sweepError(folders[0] as string);
+  if (folders[0] !== text && first.task?.replica === undefined)
+    throw new DekuperError("USAGE", `${text} is not the result of a single run.`, {
+      hint: `Name one of those in it, such as ${escapeControls(folders[0] as string)}.`,
+    });
   const sources: RepeatSource[] = [];
   for (const folder of folders) sources.push(await sourceOfFolder(search, folder));
   // A folder can claim any id, so this machine's own record counts only for all of its members or for none.

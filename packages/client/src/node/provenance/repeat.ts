@@ -68,6 +68,7 @@ export async function prepareRepeat(
   if (options.files !== undefined && !existsSync(options.files))
     throw new DekuperError("PATH_INVALID", `There is no folder ${options.files}.`, {
       details: { path: options.files },
+      hint: "Name a copy of the project that has the run's large files.",
     });
   const { sources, folder } = await findSources(search, text);
   const seatOf = ({ run }: RepeatSource): number => run.task.replica?.seat ?? 0;
