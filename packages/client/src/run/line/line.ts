@@ -182,17 +182,20 @@ export class WaitingLine {
 
   /**
    * Makes the oldest run of the same shape as `record` that is free to launch, and that `accepts`, take its `hire` step at once.
-   * Returns its id. If that step fails, the run returns to its place.
+   * Returns its id. If that step fails, the run returns to its place. With `isPatient`, a run in the middle of a search is not
+   * overtaken: its id is returned, and the caller must ask again.
    */
-  wakeNext(record: RunRecord, accepts: (waiting: RunRecord) => boolean): Hex | undefined {
+  wakeNext(record: RunRecord, accepts: (waiting: RunRecord) => boolean, isPatient = false): Hex | undefined {
     const lane = this.#lanes.get(shapeOf(record));
     const isAdmitted = this.#admission();
     let asked = 0;
     for (const place of lane?.places ?? []) {
-      if (place.isBusy || place.isCalled || !onlyWaits(place.record)) continue;
+      if (place.isCalled || !onlyWaits(place.record)) continue;
+      if (place.isBusy && (!isPatient || place.record.isPreparing || place.record.pending)) continue;
       if (!place.isHead && !isAdmitted(place)) continue;
       if (asked++ >= MAX_AWAKE) break;
       if (!accepts(place.record)) continue;
+      if (place.isBusy) return place.record.id;
       if (place.isHead && place.record.retries.hire?.error.details.busy !== undefined) {
         const { clock } = this.#account.host;
         const until = clock.now() + SEARCH_GAP_MS;

@@ -12,9 +12,11 @@ import { lineOf } from "../line/line.ts";
 import type { RunRecord } from "../record.ts";
 import { fitsMachine, type MachineHold, mayShareMachine } from "./fit.ts";
 
-/** How long a machine waits for a run that is in the middle of a search, and how often it looks. */
+/** How long a machine waits for any run that can take it, and how often it looks. */
 const TAKER_WAIT_MS = 1_500;
 const TAKER_POLL_MS = 100;
+/** How long it waits for the search of the run whose turn it is, before a later run gets it. */
+const SEARCH_WAIT_MS = 3_000;
 /** How long it waits for a run that has been woken for it. On a busy machine, that can take seconds. */
 const CALLED_WAIT_MS = 10_000;
 
@@ -91,7 +93,8 @@ class HeldMachines {
       while (entry.state === "tried" || (entry.state === "free" && isWanted())) {
         // A run that was woken goes back to sleep if its record has changed meanwhile.
         if (entry.state === "free" && !(entry.called && line.isCalled(entry.called))) {
-          entry.called = line.wakeNext(entry.holder, (next) => fitsMachine(next, entry.holder, entry.hold));
+          const fits = (next: RunRecord): boolean => fitsMachine(next, entry.holder, entry.hold);
+          entry.called = line.wakeNext(entry.holder, fits, clock.now() < began + SEARCH_WAIT_MS);
           if (entry.called) until = began + CALLED_WAIT_MS;
         }
         await entry.alarm.sleep(TAKER_POLL_MS, signal);

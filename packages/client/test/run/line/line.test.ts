@@ -73,7 +73,7 @@ async function aLine(t: TestContext, runs: readonly RunRecord[], held = runs) {
     return clock.run(() => clock.now() >= until);
   };
   t.after(() => [...places.values()].map((place: Place) => line.leave(place)));
-  return { line, state, store, step, awake, pass };
+  return { line, places, state, store, step, awake, pass };
 }
 
 const runsUpTo = (count: number, maxParallel?: number): RunRecord[] =>
@@ -142,6 +142,16 @@ describe("the line of waiting runs", () => {
     deepEqual([offer(), offer(), awake()], [idOf(1), idOf(3), [1, 3]]);
     step(3, failed({}));
     deepEqual([awake(), offer()], [[1], idOf(3)]);
+  });
+
+  it("lets a paid machine wait for the search of the oldest run, but not for its upload", async (t) => {
+    const { line, places, store, awake } = await aLine(t, runsUpTo(3));
+    const offer = (isPatient: boolean) => line.wakeNext(aWaitingRun(99), () => true, isPatient);
+    line.setBusy(places.get(1) as Place, true);
+    deepEqual([offer(true), awake()], [idOf(1), [1]]);
+    equal(offer(false), idOf(2));
+    line.note(store(1, { isPreparing: true }));
+    equal(offer(true), idOf(3));
   });
 
   it("wakes the onlookers of a run that has changed, and all of them once their supervisor is gone", async (t) => {
