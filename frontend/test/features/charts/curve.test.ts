@@ -18,12 +18,12 @@ describe("a curve of a training", () => {
     assert.deepEqual(smoothPoints(curve([4, 1]), 0.5), curve([4, 2]));
   });
 
-  it("is smoothed and thinned around values that are no number, and keeps such an end", () => {
+  it("is smoothed and thinned around values that are no number, and keeps where such an end begins", () => {
     assert.deepEqual(smoothPoints(curve([4, Number.NaN, 1]), 0.5), curve([4, Number.NaN, 2]));
     const values = [1, Number.NaN, 9, 2, ...Array<number>(4).fill(Number.NaN)];
     assert.deepEqual(
       thinned(curve(values), 4).map(({ value }) => value),
-      [1, 9, Number.NaN],
+      [1, 9, 2, Number.NaN, Number.NaN],
     );
   });
 
