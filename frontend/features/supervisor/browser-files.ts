@@ -7,9 +7,8 @@ import { loadDraft } from "../draft/load.ts";
 import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { withSecretsExtracted } from "../draft/secrets.ts";
 import { deleteDraftsOf } from "../draft/stored-copies.ts";
-import { deleteEntry } from "../watch/entries.ts";
-import { orderKey, summaries } from "../watch/summaries.ts";
-import { deleteUsage } from "../watch/usage.ts";
+import { eraseCached } from "../storage/run-cache.ts";
+import { orderKey } from "../watch/summaries.ts";
 
 /**
  * The supervisor's file storage in a browser. A run's inputs come from its encrypted draft, which is retained for "Run
@@ -22,11 +21,15 @@ export const browserFiles = (
 ) =>
   filesFromSources(copiesOf, {
     erase: async (runs) => {
-      for (const { id, launched } of runs) {
-        const leases = launched ? [...(launched.former ?? []), ...launched.leases] : [];
-        await Promise.all([deleteCopies(id), deleteEntry(id), deleteUsage(id)]);
-        await Promise.all([id, ...leases.map(orderKey)].map(summaries.delete));
-      }
+      const leases = runs.flatMap(({ launched }) => [
+        ...(launched?.former ?? []),
+        ...(launched?.leases ?? []),
+      ]);
+      await eraseCached([
+        ...runs.map(({ id }) => id),
+        ...leases.map((lease) => `summary ${orderKey(lease)}`),
+      ]);
+      for (const { id } of runs) await deleteCopies(id);
       await deleteDraftsOf(runs);
     },
     inputsOf: async (run) => {

@@ -3,7 +3,7 @@ import { OUTPUT_PREFIX } from "@dekuper/client/internal/results";
 import { parseRecipeReport, parseRecipeSamples, RECIPE_RESULT } from "@dekuper/tune/recipes";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { outputSourceOf, readTexts } from "../files/transfer.ts";
-import { browserStore } from "../storage/browser-store.ts";
+import { runCache } from "../storage/run-cache.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
@@ -14,7 +14,7 @@ const MAX_REPORT_BYTES = 256 * 1024;
 const MAX_SAMPLES_BYTES = 4 * 2 ** 20;
 
 /** Holds the files as the recipe wrote them, so the report carries its own version. */
-const cache = browserStore<ReadonlyMap<string, string>>("histories");
+const cache = runCache<ReadonlyMap<string, string>>("histories");
 
 async function readReport(watch: RunViewStore) {
   const { status, files } = watch.view;

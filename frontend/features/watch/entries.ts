@@ -2,7 +2,7 @@ import { outlinesOf } from "@dekuper/client/internal/tasks";
 import type { RunNote } from "@dekuper/protocol";
 import { useSyncExternalStore } from "react";
 import type { Hex } from "viem";
-import { browserStore } from "../storage/browser-store.ts";
+import { runCache } from "../storage/run-cache.ts";
 import type { MetricCurves } from "./figures.ts";
 import type { EndSummary } from "./run-view.ts";
 
@@ -25,7 +25,7 @@ export type RunListEntries = ReadonlyMap<Hex, RunListEntry>;
 /** Minimum time between updates of a page, in milliseconds. */
 const RENDER_INTERVAL_MS = 200;
 
-const store = browserStore<RunListEntry & { readonly id: Hex }>("histories");
+const store = runCache<RunListEntry & { readonly id: Hex }>("histories");
 const cachedEntries = new Map<Hex, RunListEntry>();
 const listeners = new Set<() => void>();
 let publishedEntries: RunListEntries = new Map();
@@ -67,12 +67,6 @@ export async function persistEntry(id: Hex, change: RunListEntry): Promise<void>
   await navigator.locks.request(`dekuper.entry ${id}`, async () =>
     store.put(`entry ${id}`, { ...(await store.get(`entry ${id}`)), ...change, id }),
   );
-}
-
-export async function deleteEntry(id: Hex): Promise<void> {
-  await load();
-  cachedEntries.delete(id);
-  await navigator.locks.request(`dekuper.entry ${id}`, () => store.delete(`entry ${id}`));
 }
 
 export const metricsEntryOf = (figures: MetricCurves): RunListEntry => ({

@@ -3,7 +3,7 @@ import type { LiveState } from "@dekuper/client/internal/progress";
 import type { DownloadSummary, ListedFile, SkippedEntry } from "@dekuper/client/internal/results";
 import { describeEnd, endKindOf } from "@dekuper/client/internal/runs";
 import type { EndReason, ResultStatement, RunStatus, TaskSpec, Usage } from "@dekuper/protocol";
-import { browserStore } from "../storage/browser-store.ts";
+import { runCache } from "../storage/run-cache.ts";
 import type { MetricCurves } from "./figures.ts";
 import type { History, HistoryEvent } from "./history.ts";
 import { LogBuffer } from "./log-buffer.ts";
@@ -44,12 +44,12 @@ export const endOf = (status: Parameters<typeof describeEnd>[0]): EndSummary => 
   words: describeEnd(status),
 });
 
-export const resultStore = browserStore<CachedResult>("results");
+export const resultStore = runCache<CachedResult>("results");
 /** Stores how each run ended, as signed by its node. */
-export const endStatementStore = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>(
+export const endStatementStore = runCache<ResultStatement & { readonly ended?: EndReason | undefined }>(
   "endings",
 );
-export const historyStore = browserStore<History>("histories");
+export const historyStore = runCache<History>("histories");
 
 /** Everything that this page knows about a run besides the chain's data. */
 export interface RunView extends LiveState {

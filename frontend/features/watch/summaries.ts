@@ -3,7 +3,7 @@ import type { AccountSigner } from "@dekuper/client/internal/account";
 import { fetchLastOutput, listingSink } from "@dekuper/client/internal/results";
 import { locateWorker, mergeSiteStatuses, type RunRef } from "@dekuper/client/internal/runs";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
-import { browserStore } from "../storage/browser-store.ts";
+import { runCache } from "../storage/run-cache.ts";
 import { collectMetrics, downsampleMetrics, type MetricCurves } from "./figures.ts";
 import { LogBuffer } from "./log-buffer.ts";
 import { failedRank } from "./run-view.ts";
@@ -18,14 +18,13 @@ export interface Summary {
 const MAX_CACHED_POINTS = 600;
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const store = browserStore<Summary>("histories");
+const store = runCache<Summary>("histories");
 
 /** The cached summaries, keyed by `idOf(run)` or by `orderKey`. */
 export const summaries = {
   get: (key: string): Promise<Summary | undefined> => store.get(`summary ${key}`),
   put: (key: string, { figures, lastLine }: Summary): Promise<void> =>
     store.put(`summary ${key}`, { figures: downsampleMetrics(figures, MAX_CACHED_POINTS), lastLine }),
-  delete: (key: string): Promise<void> => store.delete(`summary ${key}`),
 };
 
 /** Returns the cache key for the part of a run that took place at a former provider. */

@@ -2,22 +2,18 @@ import type { AccountSigner } from "@dekuper/client/internal/account";
 import type { NodeLeaseRef } from "@dekuper/client/internal/runs";
 import { USAGE_GAP_SECONDS, type Usage } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { browserStore } from "../storage/browser-store.ts";
+import { runCache } from "../storage/run-cache.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const IDLE_PERCENT = 5;
 const IDLE_SECONDS = 600;
 
-const store = browserStore<Usage>("histories");
+const store = runCache<Usage>("histories");
 const keyOf = (id: Hex, { taskId }: NodeLeaseRef): string => `usage ${id} ${taskId}`;
 
 /** Returns a run's cached resource usage at one provider. `id` comes from `idOf(run)`. */
 export const cachedUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
   store.get(keyOf(id, lease));
-
-export async function deleteUsage(id: Hex): Promise<void> {
-  for (const key of await store.keysStartingWith(`usage ${id} `)) await store.delete(key);
-}
 
 /** Fetches and caches the resource usage of a run's first worker. Returns the cached usage if the provider does not answer. */
 export async function readUsage(

@@ -26,13 +26,13 @@ const storedIn = (page: Page): Promise<string> =>
       (database as IDBDatabase).transaction(name).objectStore(name);
     const found = await Promise.all([
       resultOf(storeOf("records").getAll()),
-      ...["drafts", "histories"].map((name) => resultOf(storeOf(name).getAllKeys())),
+      ...["drafts", "histories", "results", "endings"].map((name) => resultOf(storeOf(name).getAllKeys())),
       resultOf(storeOf("entries", backups).getAllKeys()),
     ]);
     return found.flat().join("\n");
   });
 
-const TRACES = /ward-seven|^(sealed|files|entry|summary|usage) 0x|^0x\w+\/\d\//m;
+const TRACES = /ward-seven|^(sealed|files|entry|summary|usage) 0x|^0x/m;
 
 it("the app deletes a run and a sweep, from the provider and from the browser", async (t) => {
   await using market = await TestMarket.open({ mode: "light", providers: 1 });
