@@ -43,9 +43,9 @@ function namesAnyOf(paths: readonly string[], text: string): boolean {
     new Set(paths.map(baseNameOf)),
     new Set(paths.flatMap(parentsOf).map(baseNameOf)),
   ];
-  return text
-    .matchAll(/([\w.-]+)(\/?["']|\/\s|\/$)?/g)
-    .some(([, name = "", end]) => files.has(name) || (end !== undefined && folders.has(name)));
+  return [...text.matchAll(/([\w.-]+)(\/?["']|\/\s|\/$)?/g)].some(
+    ([, name = "", end]) => files.has(name) || (end !== undefined && folders.has(name)),
+  );
 }
 
 /** Tells whether CHECKPOINT_DIR seems to be the only place where a task looks for the earlier run's model. */
