@@ -37,7 +37,11 @@ export async function startDapp(
     true,
   );
   try {
-    state.recordProcess(server);
+    // An earlier server that still runs must stay in the record, or `dekuper down` would miss it.
+    state.update((record) => ({
+      ...record,
+      processes: [...record.processes.filter((one) => one.name !== DAPP || isAlive(one.identity)), server],
+    }));
   } catch (error) {
     // `dekuper down` has removed the market during the build.
     await stopProcess(server);
