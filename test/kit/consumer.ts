@@ -219,9 +219,11 @@ export class Consumer implements AsyncDisposable {
     for await (const piece of shell.pieces()) if ("exitCode" in piece) return shell.close();
   }
 
-  /** Lets a script continue that waits in `HOLD`. */
-  release(run: Run, rank = 0): Promise<void> {
-    return this.exec(run, RELEASE, rank);
+  /** Lets a script continue that waits in `HOLD`. It may then end, and take the shell with it before that reports its exit. */
+  async release(run: Run, rank = 0): Promise<void> {
+    await this.exec(run, RELEASE, rank).catch((error: Error) => {
+      if (!error.message.endsWith("The run has ended.")) throw error;
+    });
   }
 
   /** Waits for the end of a run, and fetches its result. */
