@@ -86,7 +86,7 @@ export const marketSuites: readonly Suite[] = [
       "gated-inputs": { needs: ownHub },
       "remote-inputs": { needs: [...ownHub, "python-venv"] },
       guides: { needs: [...isolatedLightPods, "light-torch"] },
-      manual: { needs: isolatedLightPods },
+      manual: { needs: [...isolatedLightPods, "light-torch"] },
       next: { needs: [...isolatedLightPods, "light-torch"] },
       optuna: { needs: [...isolatedLightPods, "light-torch", "python-venv"] },
       repeat: { needs: isolatedLightPods },

@@ -3,7 +3,11 @@ import { after, describe, it } from "node:test";
 import { followGuide, otherPagesWithCommands } from "../end-to-end/guides.ts";
 import { TestMarket } from "../kit/market.ts";
 
-const network = await TestMarket.open({ mode: "light", providers: 3, images: ["busybox", "dekuper"] });
+const network = await TestMarket.open({
+  mode: "light",
+  providers: 3,
+  images: ["busybox", "dekuper", "torch"],
+});
 after(() => network[Symbol.asyncDispose]());
 
 describe("a reader", { concurrency: 2 }, () => {
