@@ -73,9 +73,8 @@ async function saveLease(
   const { checkpoint, output } = now();
   const bytes = isWatched ? (checkpoint?.size ?? 0) + (output?.size ?? 0) : 0;
   const end = clock.now() + HANDOVER_MS + bytes / HANDOVER_BYTES_PER_MS;
-  await until(
-    (record) => clock.now() >= end || (record.steps.has("torn_down") && (!isWatched || isTaken(record))),
-  );
+  // The pods go before the last claim is mined. Only a closed lease is known to bill no more.
+  await until((record) => clock.now() >= end || (record.isClosed && (!isWatched || isTaken(record))));
 }
 
 const hasEnded = ({ result, left, isClosed }: LeaseRecord): boolean =>

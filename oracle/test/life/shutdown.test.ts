@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { chain } from "./chain.ts";
 import { startRun } from "./run.ts";
 import { until } from "./running-oracle.ts";
 
@@ -57,10 +58,12 @@ describe("a node whose machine goes down", () => {
       assert.equal(daemon.runs.exist(), false);
     });
 
-  it("ends the billing of a run that nobody follows at a power-off", async (t) => {
+  it("ends the billing of a run that nobody follows at a power-off, although blocks take time", async (t) => {
     const { daemon, consumer, taskId, status } = await startRun(t, { checkpoint });
     daemon.kill();
     await daemon.revive();
+    await chain.control.setIntervalMining({ interval: 2 });
+    t.after(() => chain.control.setAutomine(true));
     await daemon.runs.saveForShutdown({ isReboot: false, signal: t.signal });
     assert.equal(await consumer.market.lease(taskId, 0), undefined);
     assert.ok((await status()).checkpoint);
