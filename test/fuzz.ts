@@ -77,15 +77,21 @@ function start({ name, command, total }: Target, seconds: number, isVerbose: boo
     TIMEFORMAT: "cpu: %0U %0S",
   };
   const options = { cwd: root, env: { ...process.env, ...GO_BUILD, ...fuzzing }, maxBuffer: 2 ** 28 };
-  execFile("bash", ["-c", 'time "$@"', "bash", ...command(seconds)], options, (exit, stdout, stderr) => {
-    const error = GO_DEADLINE_RACE.test(stdout) ? null : exit;
-    const executions = total(stdout.match(/(?<=execs: )\d+/g)?.map(Number) ?? []);
-    const cpuSeconds = sum(/^cpu: (\d+) (\d+)$/m.exec(stderr)?.slice(1).map(Number) ?? []);
-    if (error || isVerbose) console.log(stdout.replace(/^fuzz: elapsed.*\n/gm, "") + (error?.message ?? ""));
-    if (error) process.exitCode = 1;
-    const count = executions.toLocaleString("en").padStart(12);
-    console.log(
-      `${error ? "FAIL" : "ok  "} ${name.padEnd(16)}${count} executions in ${cpuSeconds} CPU seconds`,
-    );
-  });
+  execFile(
+    "bash",
+    ["--norc", "-c", 'time "$@"', "bash", ...command(seconds)],
+    options,
+    (exit, stdout, stderr) => {
+      const error = GO_DEADLINE_RACE.test(stdout) ? null : exit;
+      const executions = total(stdout.match(/(?<=execs: )\d+/g)?.map(Number) ?? []);
+      const cpuSeconds = sum(/^cpu: (\d+) (\d+)$/m.exec(stderr)?.slice(1).map(Number) ?? []);
+      if (error || isVerbose)
+        console.log(stdout.replace(/^fuzz: elapsed.*\n/gm, "") + (error?.message ?? ""));
+      if (error) process.exitCode = 1;
+      const count = executions.toLocaleString("en").padStart(12);
+      console.log(
+        `${error ? "FAIL" : "ok  "} ${name.padEnd(16)}${count} executions in ${cpuSeconds} CPU seconds`,
+      );
+    },
+  );
 }

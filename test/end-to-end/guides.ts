@@ -72,7 +72,8 @@ export async function runLines(lines: string, place: string, env: Env): Promise<
     await cp(join(root, "examples"), join(place, "examples"), { recursive: true });
   const path = [join(root, "node_modules", ".bin"), dirname(process.execPath), env.PATH ?? process.env.PATH];
   const options = { cwd: place, env: { ...process.env, ...env, PATH: path.join(delimiter) } };
-  const { stdout } = await promisify(execFile)("bash", ["-e", "-c", lines], options).catch(
+  // Node's pipes are sockets, so bash may take itself for a remote shell, and read a .bashrc that changes the PATH.
+  const { stdout } = await promisify(execFile)("bash", ["--norc", "-e", "-c", lines], options).catch(
     ({ stdout, stderr }) => assert.fail(`${lines}\n${stdout}\n${stderr}`),
   );
   return stdout;

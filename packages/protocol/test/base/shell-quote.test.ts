@@ -23,7 +23,7 @@ it("gives a shell each word unchanged", () => {
     "\\",
     "é",
   ];
-  const printed = execFileSync("bash", ["-c", `printf '%s\\0' ${words.map(shellQuote).join(" ")}`]);
+  const printed = execFileSync("bash", ["--norc", "-c", `printf '%s\\0' ${words.map(shellQuote).join(" ")}`]);
   assert.deepEqual(`${printed}`.split("\0").slice(0, -1), words);
   assert.equal(shellQuote("=ls"), "'=ls'", "zsh would look up the program");
 });

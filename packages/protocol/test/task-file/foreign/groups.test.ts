@@ -13,7 +13,11 @@ const nodeGroups = (more: string, ...groups: string[]) =>
 /** Runs a role's script as its worker of that rank would, and returns what it prints. */
 function outputOf({ command }: TaskFile, rank = 0): string {
   const env = { PATH: process.env.PATH, NODE_RANK: `${rank}`, NNODES: "2", MASTER_ADDR: "worker-0" };
-  return spawnSync("bash", ["-c", String(command)], { encoding: "utf8", stdio: "pipe", env }).stdout.trim();
+  return spawnSync("bash", ["--norc", "-c", String(command)], {
+    encoding: "utf8",
+    stdio: "pipe",
+    env,
+  }).stdout.trim();
 }
 
 describe("a job group of SkyPilot", () => {

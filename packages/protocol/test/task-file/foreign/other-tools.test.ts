@@ -96,7 +96,7 @@ describe("a file of dstack", () => {
 
   it("ends at the first command that fails, as judged by its last line", () => {
     const { command } = read('type: task\ncommands: ["false\\necho a", "(exit 3) && echo b", "echo c"]');
-    const { stdout, status } = spawnSync("bash", ["-c", String(command)], {
+    const { stdout, status } = spawnSync("bash", ["--norc", "-c", String(command)], {
       encoding: "utf8",
       stdio: "pipe",
     });
