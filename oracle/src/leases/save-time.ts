@@ -3,8 +3,6 @@ import {
   type Digest,
   isDekuperError,
   lastWriteOf,
-  openIndex,
-  openRoot,
   stateFilesOf,
   type TaskKey,
   type TreeFile,
@@ -12,6 +10,7 @@ import {
 import type { BlobStore } from "../storage/chunks/blob-store.ts";
 import { type ConsumerLease, savedPinPrefix } from "../storage/chunks/pins.ts";
 import type { StoredBundle, StoredSnapshot } from "../storage/journal/leases.ts";
+import { firstIndexesOf } from "./stored-indexes.ts";
 
 /** Parsing blocks the event loop, so only this much of a folder's file indexes is read. That is about 15,000 files. */
 const MAX_INDEX_BYTES = 2 * 2 ** 20;
@@ -49,17 +48,6 @@ async function firstFilesOf(
   key: TaskKey,
   read: (name: Digest) => Promise<Uint8Array>,
 ): Promise<TreeFile[]> {
-  const files: (readonly TreeFile[])[] = [];
-  let allocator = MAX_INDEX_BYTES;
-  for (const tree of bundle?.trees.filter((one) => one !== null) ?? []) {
-    const root = await openRoot(key, tree.root, read);
-    const [name, ...more] = root.index;
-    if (name === undefined || more.length > 0) break;
-    const sealed = await read(name);
-    allocator -= sealed.length;
-    if (allocator < 0) break;
-    const index = await openIndex(key, root, async () => sealed);
-    files.push(index.files, index.shadowed?.files ?? []);
-  }
-  return files.flat();
+  const indexes = await firstIndexesOf(bundle?.trees, key, read, MAX_INDEX_BYTES);
+  return indexes.flatMap(({ files, shadowed }) => [...files, ...(shadowed?.files ?? [])]);
 }

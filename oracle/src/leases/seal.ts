@@ -1,4 +1,4 @@
-import { type Envelope, isWasteAllowed } from "@dekuper/protocol";
+import { type Envelope, isWasteAllowed, type ReadPart } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import { inputPinPrefix, isUploadPin, resultPinPrefix } from "../storage/chunks/pins.ts";
@@ -10,6 +10,7 @@ import type { StallTimeout } from "./progress/silence.ts";
 import { storeResultBundle } from "./result/delivery.ts";
 import { outcomeOf, signResult } from "./result/statement.ts";
 import { taskKeyFromSecrets } from "./task-data.ts";
+import { hasDivergedInFiles } from "./waste/saved-losses.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
 /** Exit code after SIGTERM. */
@@ -34,10 +35,9 @@ export async function storeAndSignResult(
   const { run = ended } = journal.find(record) ?? {};
   // An unreadable spec must not cost the run its result.
   const spec = await deps.taskData.spec(record, key).catch(() => undefined);
+  const isLossJudged = spec !== undefined && !isWasteAllowed(spec.env, "diverged");
   const judged = (): EndedRun =>
-    spec !== undefined && !isWasteAllowed(spec.env, "diverged") && deps.waste.hasDiverged(record)
-      ? { ...run, hasDiverged: true }
-      : run;
+    isLossJudged && deps.waste.hasDiverged(record) ? { ...run, hasDiverged: true } : run;
   const skipsCheckpoint =
     spec?.skipsFinalCheckpoint === true && outcomeOf(judged(), record.stopCause) === "Success";
   const output = await snapshots.last(record, podRanksOf(seen), limit, { skipsCheckpoint });
@@ -56,19 +56,27 @@ export async function storeAndSignResult(
     };
   };
   const pin = `${resultPinPrefix(record, record.round?.number)}logs`;
+  const taskKey = taskKeyFromSecrets(key);
+  const read: ReadPart = (name) => blobs.read(name);
   const delivery = await storeResultBundle(
-    taskKeyFromSecrets(key),
+    taskKey,
     envelope.workers,
     resultOf,
     (...part) => blobs.put(pin, ...part),
     {
       share: { site: record.site ?? 0, providers: envelope.providers ?? 1 },
-      read: (name) => blobs.read(name),
+      read,
     },
   );
   await blobs.sync(pin);
   // Only now has all of the log been read.
-  const result = await signResult({ ...record, inputs: key.inputs }, judged(), delivery, deps);
+  const isLossUnseen =
+    isLossJudged && !deps.waste.hasLoggedLoss(record) && outcomeOf(judged(), record.stopCause) === "Success";
+  const verdict =
+    isLossUnseen && (await hasDivergedInFiles(output, taskKey, read))
+      ? { ...run, hasDiverged: true as const }
+      : judged();
+  const result = await signResult({ ...record, inputs: key.inputs }, verdict, delivery, deps);
   const wait = podsWait?.();
   // Inputs that are encrypted with this job's own key are of no use to the next, and would pile up.
   const hasOwnInputs = key.inputs !== undefined && !key.volumes?.some(({ folder }) => folder === "inputs");

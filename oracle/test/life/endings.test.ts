@@ -20,6 +20,35 @@ describe("a run ends", { concurrency: 3 }, () => {
     assert.deepEqual((await status()).ended, why);
   });
 
+  const csv = (...losses: string[]) =>
+    `step,loss\n${losses.map((loss, step) => `${step},${loss}\n`).join("")}`;
+  const long = Array.from({ length: 20_000 }, (_, step) => `${1 / (step + 1)}`);
+  for (const [what, output, outcome, task] of [
+    ["a CSV file ends in NaN", { "logs/metrics.csv": csv(...long, "nan", "nan") }, "Diverged"],
+    [
+      "metrics.jsonl ends in NaN",
+      { "metrics.jsonl": [1, 2].map((step) => `{"step":${step},"loss":NaN}\n`).join("") },
+      "Diverged",
+    ],
+    [
+      "a long CSV file has two overflows, one of them last",
+      { "metrics.csv": csv(...long, "nan", "1", "1", "inf") },
+      "Success",
+    ],
+    [
+      "that is allowed",
+      { "metrics.csv": csv("1", "nan", "nan") },
+      "Success",
+      { env: { ALLOWED_FINDINGS: "diverged" } },
+    ],
+  ] as const)
+    it(`as ${outcome} if its loss is only in a file, and ${what}`, async (t) => {
+      const { cluster, result } = await startRun(t, { ...(task && { task }) });
+      cluster.output = output;
+      cluster.exit();
+      assert.equal((await result()).statement.outcome, outcome);
+    });
+
   it("with its last checkpoint when its command succeeds", async (t) => {
     const { cluster, status, result } = await startRun(t, { config: { snapshotInterval: 3_600 } });
     cluster.checkpoint = { "step.txt": "7" };

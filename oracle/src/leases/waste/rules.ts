@@ -13,7 +13,7 @@ import { findLostFinish } from "./began-again.ts";
 import type { WorkerLoad } from "./worker-load.ts";
 
 /** A loss has diverged after this many steps in a row. While it may yet recover, an alert waits for more. */
-const DIVERGED_STEPS = 2;
+export const DIVERGED_STEPS = 2;
 const DIVERGENCE_ALERT = { steps: 3, seconds: 10 } as const;
 const UNUSED_GPU_SECONDS = { alert: 600, stop: 1_800 } as const;
 /** The time to extend a run that began again. */

@@ -142,6 +142,10 @@ export class WasteWatch {
     return this.divergenceOf(record) !== undefined;
   }
 
+  hasLoggedLoss(record: LeaseRecord): boolean {
+    return (mainLossOf(this.runOf(record))?.lines ?? 0) > 0;
+  }
+
   /** Returns what a lab's board shows of a lease. */
   useOf(record: LeaseRecord): Pick<RunningLease, "use" | "idleSince"> {
     const loads = this.loadsOf(record);
