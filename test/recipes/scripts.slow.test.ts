@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { usageOf } from "../../packages/tune/src/recipes/usage.ts";
 import { whyMissing } from "../releases/history.ts";
 import { releases } from "../releases/releases.ts";
 import { versionOf } from "../releases/version.ts";
@@ -18,6 +19,7 @@ test("the scripts choose, save and resume the best weights, and continue the sav
       OMP_NUM_THREADS: "1",
       TOKENIZERS_PARALLELISM: "false",
       HF_DEACTIVATE_ASYNC_LOAD: "1",
+      FOUR_BIT_USAGE: usageOf("chat", ".", { bits: 4 }),
       ...(released && { RELEASED_RECIPES: join(released.folder, "packages/python/recipes") }),
     },
   });

@@ -1,5 +1,6 @@
 """The recipes' scripts on tiny models, without a market. RELEASED_RECIPES is the folder with those of 0.5.0."""
 
+import contextlib
 import json
 import os
 import random
@@ -218,6 +219,13 @@ class Chat(Case):
         self.assertEqual((task.report["verdict"], task.report["inputs"]["bits"]), ("improved", 4))
         path = str(task.folder / "output/model")
         self.assertTrue(pipeline("text-generation", path, tokenizer=path)("abc", max_new_tokens=2))
+        printed = {}
+        with contextlib.chdir(path):
+            exec(os.environ["FOUR_BIT_USAGE"], printed)
+        layers = printed["model"].model.modules()
+        states = [layer.weight.quant_state for layer in layers if type(layer).__module__ == "bitsandbytes.nn.modules"]
+        self.assertEqual({(state.quant_type, state.nested) for state in states}, {("nf4", True)})
+        self.assertTrue(printed["model"].model.active_adapters())
         quantized = task.report["scores"]["before"]
         self.finish(task, BITS="16", EPOCHS="1")
         self.assertNotEqual(task.report["scores"]["before"], quantized)

@@ -19,7 +19,7 @@ const PredictForm = dynamic(async () => (await import("./predict-form.tsx")).Pre
 const ExportForm = dynamic(async () => (await import("./export-form.tsx")).ExportForm);
 
 /** The ways on from a tuned model: a run that predicts, exports or trains it further, and the Python that loads it. */
-export function ModelUses({ kind, ...shown }: RunSectionProps & Pick<RecipeReport, "kind">) {
+export function ModelUses({ kind, bits, ...shown }: RunSectionProps & Pick<RecipeReport, "kind" | "bits">) {
   const { data: tuned, error, refetch } = useTunedRun(shown);
   const [opened, setOpened] = useState<"predict" | "export">();
   const close = (): void => setOpened(undefined);
@@ -35,7 +35,7 @@ export function ModelUses({ kind, ...shown }: RunSectionProps & Pick<RecipeRepor
     export: "Export the model",
   };
   const Form = opened === "export" ? ExportForm : PredictForm;
-  const usage = usageOf(kind, RECIPE_RESULT.model, { system: tuned?.system });
+  const usage = usageOf(kind, RECIPE_RESULT.model, { system: tuned?.system, bits });
   return (
     <>
       <h3>Use the model</h3>

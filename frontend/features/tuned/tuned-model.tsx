@@ -59,7 +59,7 @@ export function TunedModel(shown: RunSectionProps) {
           )}
         </div>
         <div className={styles.part}>
-          <ModelUses {...shown} kind={kind} />
+          <ModelUses {...shown} kind={kind} bits={report.data.bits} />
           <details>
             <summary>Model card</summary>
             <pre className={styles.code}>{card}</pre>

@@ -63,7 +63,7 @@ export async function recipeTaskOf({
     "train.py": RECIPE_SOURCES[`${recipe.name.replace("-", "_")}.py`] as string,
     ...Object.fromEntries(shared.map((file) => [file, RECIPE_SOURCES[file] as string])),
     "requirements.txt": `${RECIPE_SOURCES["requirements.txt"]}${parameters.bits === 4 ? RECIPE_SOURCES["requirements-4bit.txt"] : ""}`,
-    "usage.txt": usageOf(data.kind, "."),
+    "usage.txt": usageOf(data.kind, ".", { bits: parameters.bits }),
   };
   const values = PARAMETER_NAMES.filter((one) => one in parameters).map((one) => [
     RECIPE_PARAMETERS[one].variable,

@@ -46,6 +46,8 @@ export interface RecipeReport {
   readonly rows: Readonly<Record<(typeof ROW_COUNTS)[number], number>> & { readonly validation?: number };
   /** How many of the skipped rows are images that passed the check, but could not be decoded. */
   readonly damaged?: number;
+  /** Set if the base model was quantized. */
+  readonly bits?: 4;
   /** Compares `after` with `head`. */
   readonly headVerdict?: keyof typeof HEAD_VERDICTS;
   /** The step at which the training ended early, because its loss stayed infinite or NaN. */
@@ -123,7 +125,7 @@ export function describeDelivered(report: RecipeReport): string | undefined {
 /** Returns undefined for anything but a report of this version, as an edited recipe may write. */
 export function parseRecipeReport(text: string): RecipeReport | undefined {
   try {
-    const { version, kind, verdict, scores, rows, damaged, ...others } = JSON.parse(text);
+    const { version, kind, verdict, scores, rows, damaged, inputs, ...others } = JSON.parse(text);
     const isValid =
       version === 1 &&
       Object.keys(VERDICTS).includes(verdict) &&
@@ -136,6 +138,7 @@ export function parseRecipeReport(text: string): RecipeReport | undefined {
       rows: { trained, heldOut, truncated, skipped, ...(isCount(validation) && { validation }) },
       ...selectionOf(others),
       ...(Number.isSafeInteger(damaged) && damaged > 0 && { damaged }),
+      ...(inputs?.bits === 4 && { bits: 4 }),
       scores: METRICS.filter((metric) => metric in scores.after).map((metric) => {
         const at = (stage: string): number | null =>
           Number.isFinite(scores[stage]?.[metric]) ? scores[stage][metric] : null;

@@ -14,6 +14,12 @@ const CHAT_SETTINGS = [
   'settings = {"max_new_tokens": 64, "tokenizer_encode_kwargs": template}',
 ];
 
+/** The same quantization as in base_model.py. */
+const FOUR_BIT_SETTINGS = [
+  'nf4 = {"bnb_4bit_quant_type": "nf4", "bnb_4bit_use_double_quant": True}',
+  'base = {"quantization_config": BitsAndBytesConfig(load_in_4bit=True, **nf4)}',
+];
+
 export const isDataKind = (kind: unknown): kind is DataKind =>
   typeof kind === "string" && Object.hasOwn(USES, kind);
 
@@ -29,18 +35,26 @@ export interface UsageOptions {
   readonly system?: string | undefined;
   /** The folder has a whole language model, not an adapter. */
   readonly isMerged?: boolean;
+  /** The precision of the base model that an adapter has corrected. */
+  readonly bits?: number | undefined;
 }
 
 /** Returns the Python that loads a tuned model from a folder. The client writes it, because users must never paste a provider's code. */
-export function usageOf(kind: DataKind, folder: string, { system, isMerged }: UsageOptions = {}): string {
+export function usageOf(
+  kind: DataKind,
+  folder: string,
+  { system, isMerged, bits }: UsageOptions = {},
+): string {
   const [task, packages, call] = USES[kind];
   const isAdapter = task === "text-generation" && !isMerged;
+  const isQuantized = isAdapter && bits === 4;
   const hasSystem = kind === "chat" && system !== undefined;
   const lines = [
-    `# pip install "transformers>=5" torch${isAdapter ? " peft" : packages}`,
-    "from transformers import pipeline",
+    `# pip install "transformers>=5" torch${isAdapter ? " peft" : packages}${isQuantized ? " bitsandbytes" : ""}`,
+    `from transformers import ${isQuantized ? "BitsAndBytesConfig, " : ""}pipeline`,
     `path = ${pythonString(folder)}`,
-    `model = pipeline("${task}", path${isAdapter ? ", tokenizer=path" : ""})`,
+    isQuantized ? FOUR_BIT_SETTINGS : [],
+    `model = pipeline("${task}", path${isAdapter ? ", tokenizer=path" : ""}${isQuantized ? ", model_kwargs=base" : ""})`,
     kind === "chat" ? CHAT_SETTINGS : [],
     hasSystem ? `system = {"role": "system", "content": ${pythonString(system)}}` : [],
     `print(model(${kind === "chat" ? "[" : ""}${hasSystem ? "system, " : ""}${call}))`,

@@ -45,7 +45,7 @@ export async function tunedModelOf({
   const report = parseRecipeReport(await readSmallFile(pathOf("report")));
   if (report === undefined) return undefined;
   const samples = parseRecipeSamples(await readSmallFile(pathOf("samples")));
-  const { kind, verdict, headVerdict, rows, damaged } = report;
+  const { kind, verdict, headVerdict, rows, damaged, bits } = report;
   const folder = displayPath(pathOf("model"));
   const system = systemMessageIn(await readResultText(join(outputPath, ".."), RECIPE_RESULT.heldOut));
   return {
@@ -57,7 +57,7 @@ export async function tunedModelOf({
       ...report,
       path: pathOf("model"),
       samplesPath: samples.length > 0 ? pathOf("samples") : null,
-      usage: usageOf(kind, pathOf("model"), { system }),
+      usage: usageOf(kind, pathOf("model"), { system, bits }),
     },
     print: (out) => {
       printCurve(out, report);
@@ -96,7 +96,7 @@ export async function tunedModelOf({
         ],
       ]);
       out.line();
-      out.line(usageOf(kind, folder, { system }).trimEnd());
+      out.line(usageOf(kind, folder, { system, bits }).trimEnd());
     },
   };
 }
