@@ -108,7 +108,7 @@ export const marketSuites: readonly Suite[] = [
       "hang-reports": { needs: [...isolatedLightPods, "light-torch"] },
       healthy: { needs: ["root", "go", "gcc", "light-torch", "program:ip"] },
       receipts: { needs: lightPods },
-      retire: { needs: lightPods },
+      retire: { needs: isolatedLightPods },
       failures: { tier: "ci" },
       torch: { tier: "ci" },
       conditions: { needs: lightPods },

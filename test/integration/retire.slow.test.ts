@@ -19,7 +19,7 @@ it("`node retire` refuses while consumers would lose something, unless it gets -
   };
   const isRetired = async (): Promise<boolean> =>
     (await network.session.market.node(operator.address)).isRetired;
-  assert.match(await retire(), /no runs and no unfetched results.*needs a confirmation/);
+  assert.match(await retire(), /no runs, unfetched results or volumes.*needs a confirmation/);
 
   const run = await network.start({ script: `echo begun; ${HOLD}` });
   await network.untilLogged(run, "begun");
@@ -33,6 +33,9 @@ it("`node retire` refuses while consumers would lose something, unless it gets -
   assert.match(await retire("--yes"), /add --abandon/);
   assert.equal(await isRetired(), false);
 
-  assert.match(await retire("--yes", "--abandon"), /from 1 unfetched result/);
+  await user.run("run", user.task("fill", "echo kept > /data/file", { volumes: { data: "/data" } }));
+  assert.match(await retire("--yes"), /1 volume \(stored until \d{4}-.*add --abandon/);
+
+  assert.match(await retire("--yes", "--abandon"), /1 unfetched result.*1 volume/);
   assert.equal(await isRetired(), true);
 });

@@ -43,9 +43,7 @@ export function RetireButton(props: {
           {loss ? (
             <Notice tone="bad">{loss} Unless its key is stolen, drain it and wait.</Notice>
           ) : status ? (
-            <Notice>
-              It has no runs and no unfetched results. Consumers lose any volumes that it stores.
-            </Notice>
+            <Notice>It has no runs, unfetched results or volumes.</Notice>
           ) : (
             <Notice tone="warning">
               {leases > 0 && `It still has ${counted(leases, "lease")}. `}

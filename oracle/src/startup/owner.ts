@@ -31,6 +31,7 @@ export function createOwnerService(
       gpusInUse: gpuHolds.inUse(),
       leases: state.leases.live().filter(holdsMachines).map(leaseStatusOf),
       unfetched: state.leases.unfetchedResults(),
+      volumes: state.volumes.savedNamed(),
       rates: watcher.current.rates,
     });
   return new OwnerService({ ...shared, verifier: new OwnerVerifier(shared), watcher, report });

@@ -12,11 +12,11 @@ import type { Handler } from "../../context/handler.ts";
 /** The daemon may be gone, or in a thief's hands. */
 const DAEMON_TIMEOUT_MS = 10_000;
 const UNKNOWN_LOSS =
-  "Consumers cannot connect to a retired node, so they lose its current runs and any results that they have not fetched.";
+  "Consumers cannot connect to a retired node, so they lose its current runs, its volumes and any results that they have not fetched.";
 
 /**
  * `dekuper node retire NODE`: removes a node from the market permanently. Requires the owner's key. Without `--abandon`, it
- * refuses while consumers would lose runs or results. If the daemon does not say, only somebody at a terminal can agree.
+ * refuses while consumers would lose runs, results or volumes. If the daemon does not say, only somebody at a terminal can agree.
  */
 export const retire: Handler<{ abandon?: boolean }> = async (context, [text = ""], { abandon }) => {
   const { market, owner } = await context.ownersMarket();
@@ -35,8 +35,7 @@ export const retire: Handler<{ abandon?: boolean }> = async (context, [text = ""
       hint: "Run `dekuper node drain`, and try again later. If its key is stolen or its daemon is gone, add --abandon.",
     });
   if (risk !== undefined) context.out.warn(risk);
-  else
-    context.out.note("It has no runs and no unfetched results. Consumers lose any volumes that it stores.");
+  else context.out.note("It has no runs, unfetched results or volumes.");
   await context.confirm(`Remove ${node} from the market for ever?`);
   context.progress.step("retiring the node");
   const sent = await market.retire(node);

@@ -18,6 +18,7 @@ export interface NodeFacts {
   /** Undefined if the cluster does not answer. */
   readonly cluster: Pick<SellableCapacity, "machines" | "free"> | undefined;
   readonly unfetched: OwnerStatus["unfetched"];
+  readonly volumes: OwnerStatus["volumes"];
   readonly rates: PriceList;
 }
 
@@ -44,6 +45,7 @@ export function reportOf(facts: NodeFacts): NodeReport {
     ]),
     drain: health.drain,
     unfetched: facts.unfetched,
+    volumes: facts.volumes,
     machines: cluster?.machines
       .slice(0, MAX_STATUS_ROWS)
       .map((machine) => ({ ...machine, gpuHour: gpuHourlyPrice(machine, rates) })),

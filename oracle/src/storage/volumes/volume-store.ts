@@ -135,6 +135,14 @@ export class VolumeStore {
     return Number(this.db.get(sql, consumer ?? null)?.bytes);
   }
 
+  /** Counts the named volumes that have been saved, and returns when the last one expires. */
+  savedNamed(): { readonly count: number; readonly until: number } {
+    const row = this.db.get(
+      "SELECT count(*) AS count, max(kept_until) AS until FROM volumes WHERE is_named AND saved_at > 0",
+    );
+    return { count: Number(row?.count), until: Number(row?.until) };
+  }
+
   /**
    * Removes expired volumes. Then evicts caches and cached inputs until the total is within `maxBytes`, each time taking
    * the least recently used entry of the consumer with the most cached data.

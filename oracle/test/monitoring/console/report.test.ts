@@ -14,6 +14,7 @@ const facts = {
   gpusInUse: [],
   leases: [],
   unfetched: { count: 0, until: 0 },
+  volumes: { count: 0, until: 0 },
   rates: { gpuHour: 0n, vCpuHour: 1n, gpus: { H100: 5n } },
 };
 const h100 = { gpus: 8, gpuModel: "H100", vCpus: 64, memoryMiB: 1, storageMiB: 1, count: 1 };

@@ -78,6 +78,8 @@ const statusSchema = z.object({
     .optional(),
   /** The results that no consumer has downloaded, and when the last one expires. */
   unfetched: z.object({ count: nonNegativeIntSchema, until: unixSeconds }),
+  /** The named volumes that have been saved here, and when the last one expires. */
+  volumes: z.object({ count: nonNegativeIntSchema, until: unixSeconds }),
   leases: z.array(
     leaseRefSchema.extend({
       phase: openEnum(runPhases),
