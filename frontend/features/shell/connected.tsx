@@ -1,3 +1,4 @@
+import { interpretSchemas } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import { useRouter } from "next/router";
 import type { ReactNode } from "react";
@@ -15,6 +16,8 @@ import { StorageNotice } from "../storage/storage-notice.tsx";
 import { SupervisionProvider } from "../supervisor/supervision-provider.tsx";
 import { HEADER_TOOLS_ID } from "./app-shell.tsx";
 import { HeaderTools } from "./header-tools.tsx";
+
+interpretSchemas();
 
 const BackgroundSupervisor = dynamic(async () => (await import("./background.tsx")).Background);
 const IncomingTokensBanner = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);

@@ -10,7 +10,7 @@ export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
 export { taskRegistryAbi } from "./abi/taskRegistry.ts";
 export { addressScopeOf } from "./base/address-scope.ts";
 export { canonicalJson, parseJson, toJson, tryParseJson } from "./base/canonical-json.ts";
-export { address as addressSchema } from "./base/codecs.ts";
+export { address as addressSchema, interpretSchemas } from "./base/codecs.ts";
 export { type CsvCell, toCsv } from "./base/csv.ts";
 export { type Digest, digestOf, saltedDigest } from "./base/digest.ts";
 export { catalogue, type ErrorCode } from "./base/error-catalogue.ts";

@@ -3,6 +3,9 @@
 import { type Address, getAddress, type Hex, isAddress } from "viem";
 import { z } from "zod";
 
+/** Keeps zod from compiling schemas to code, for a page whose Content Security Policy forbids that. */
+export const interpretSchemas = (): void => void z.config({ jitless: true });
+
 /** An EVM address. Any letter case is accepted, and it decodes to the checksummed form. */
 export const address = z.codec(
   z.string().refine((text) => isAddress(text, { strict: false }), "expected an address"),
