@@ -20,7 +20,7 @@ const MIN_SECRET_LENGTH = 6;
 
 type PreviewTask = Pick<
   PreparedTask,
-  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing" | "isInLab"
+  "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing" | "isInLab" | "choice"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
@@ -44,8 +44,10 @@ export function warningsOf(
   task: PreviewTask,
   hired: readonly Pick<FoundOffer, "provider" | "files" | "unreachable" | "fit" | "interruptible">[],
 ): TaskWarning[] {
+  const isConfined = (task.choice?.region ?? task.choice?.only) !== undefined;
+  const warnings = task.warnings?.filter(({ kind }) => !(isConfined && kind === "region-ignored")) ?? [];
   return [
-    ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
+    ...warnings.map((warning) => maskedWarning(task, warning)),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired, task.isInLab),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),

@@ -1,5 +1,5 @@
 import type { TaskFile, TaskSpec, TaskWarning } from "@dekuper/protocol";
-import { sharedFolderOf } from "@dekuper/protocol";
+import { msg, onCommandLine, sharedFolderOf, taskWarning } from "@dekuper/protocol";
 import { resolveInPod } from "./named-paths.ts";
 
 /** Matches a line of `--setup` that installs Python packages after the project's. */
@@ -21,6 +21,15 @@ export function carriedWarningsOf(
   return [
     ...[...(inferred?.warnings ?? []), ...flagWarnings].filter((warning) => !isSettled(warning)),
     ...(translated?.deviations ?? []).map((message) => ({ kind: "setting-ignored", message })),
+    ...regionFindingsOf(translated?.regions),
     ...(translated?.notes ?? []).map((message) => ({ kind: "translated", message })),
   ];
+}
+
+/** The plan drops this finding if the launch chooses its own regions or nodes. */
+function regionFindingsOf(regions: readonly string[] | undefined): TaskWarning[] {
+  if (regions === undefined) return [];
+  const remedy = onCommandLine("--region or --only", "`region` or `only` in the file");
+  const message = msg`The file confines the task to ${regions.join(", ")}, but its data would go to a provider in any region. Choose providers with ${remedy}.`;
+  return [taskWarning("region-ignored", message)];
 }

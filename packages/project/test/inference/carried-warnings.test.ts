@@ -2,6 +2,8 @@ import { deepEqual } from "node:assert/strict";
 import { it } from "node:test";
 import { fileOfRole, parseTaskFile } from "@dekuper/protocol";
 import { openFindings } from "../../../client/src/model/findings.ts";
+import { warningsOf } from "../../../client/src/task/preview.ts";
+import { aSpec } from "../../../client/test/builders.ts";
 import { carriedWarningsOf } from "../../src/inference/carried-warnings.ts";
 
 const WARNINGS = [
@@ -35,4 +37,25 @@ it("a job group is stopped unless it names the task that ends it", () => {
   };
   deepEqual(stopsWith(""), ["setting-ignored"]);
   deepEqual(stopsWith("primary_tasks: [a]"), []);
+});
+
+it("another tool's file with a region is stopped unless the launch chooses regions or nodes", () => {
+  const stopsWith = (text: string, choice = {}): string[] => {
+    const warnings = carriedWarningsOf(parseTaskFile(text, "a.yaml", "a", { duration: "1h" }), {});
+    const task = { spec: aSpec(), warnings, choice };
+    return openFindings(warningsOf(task, [])).map(({ kind, message }) => `${kind} ${/eu-\w+/.exec(message)}`);
+  };
+  const sky = (field: string) => `run: a\nresources: { ${field} }`;
+  const dstack = (field: string) => `type: task\ncommands: [a]\n${field}`;
+  for (const text of [
+    ...["region: eu-west", "zone: eu-west", "infra: aws/eu-west", "infra: aws/*/eu-west"].map(sky),
+    ...["regions: [eu-west]", "availability_zones: [eu-west]"].map(dstack),
+  ]) {
+    deepEqual(stopsWith(text), ["region-ignored eu-west"], text);
+    deepEqual(stopsWith(text, { region: ["DE"] }), []);
+    deepEqual(stopsWith(text, { only: ["north"] }), []);
+  }
+  for (const text of [sky("cloud: aws"), sky("infra: aws"), sky("infra: aws/*"), dstack("backends: [aws]")])
+    deepEqual(stopsWith(text), [], text);
+  deepEqual(parseTaskFile(`${sky("zone: a")}\nregion: DE`, "a.yaml", "a", { duration: "1h" }).region, ["DE"]);
 });

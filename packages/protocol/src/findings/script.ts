@@ -38,4 +38,9 @@ export const SCRIPT_FINDINGS = {
     about: "task",
     summary: "A Slurm, SkyPilot or dstack file would start or end at another time than it says.",
   },
+  "region-ignored": {
+    consequence: "ask",
+    about: "task",
+    summary: "A SkyPilot or dstack file names a cloud's region, but the task could run in any region.",
+  },
 } as const satisfies FindingRules;

@@ -519,6 +519,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     readonly notes: readonly string[];
     /** @internal The differences that change what runs, and therefore stop a launch. */
     readonly deviations?: readonly string[];
+    /** @internal The clouds' regions and zones to which the original file confines the task. */
+    readonly regions?: readonly string[];
     /** The defaults used for `resources` that the original file does not specify. */
     readonly defaults?: Readonly<Record<string, string>>;
     /** The names of the variables that were substituted into a path or the image name. */

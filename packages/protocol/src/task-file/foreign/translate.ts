@@ -40,6 +40,7 @@ const DEKUPER_ONLY_FIELDS = [
   "allow",
   "only",
   "never",
+  "region",
   "login",
   "network",
   "notify",

@@ -23,6 +23,11 @@ const NON_NVIDIA_PATTERN =
 /** Default resources per GPU. SkyPilot and dstack give a task the whole machine, so their files often specify only GPUs. */
 const DEFAULTS_PER_GPU = { cpu: 4, memoryGiB: 16 };
 
+/** The fields that say where a task may run. `infra` does so only with a second part, as in `aws/eu-west-1`. */
+const namesRegion = (field: string, value: unknown): boolean =>
+  ["region", "zone", "regions", "availability_zones"].includes(field) ||
+  (field === "infra" && /\/[^*/]/.test(String(value)));
+
 /** Shell shims for `sudo`, `conda` and `uv`. Each is prepended to scripts that match its pattern. */
 const SHELL_SHIMS: readonly (readonly [RegExp, string])[] = [
   [/\bsudo\b/, 'sudo() { while case $1 in -*) shift ;; *) false ;; esac; do :; done; env "$@"; }'],
@@ -49,6 +54,7 @@ export class Translation {
   /** Shell lines that put files where the task expects them. */
   private readonly placing: string[] = [];
   private readonly ignored: string[] = [];
+  private readonly regions: string[] = [];
   private savesCheckpoint = false;
   /** The script as the user wrote it. */
   commandText = "";
@@ -67,12 +73,13 @@ export class Translation {
 
   /** Returns what the plan and the log need to know of the translation. */
   summary(): NonNullable<TaskFile["translated"]> {
-    const { tool, commandText, notes, deviations, defaults, secrets, expanded } = this;
+    const { tool, commandText, notes, deviations, regions, defaults, secrets, expanded } = this;
     return {
       tool,
       commandText: commandText.trimEnd(),
       notes,
       ...(deviations.length > 0 && { deviations }),
+      ...(regions.length > 0 && { regions }),
       defaults,
       ...(secrets.length > 0 && { secrets }),
       ...(expanded.size > 0 && { expanded: [...expanded] }),
@@ -99,9 +106,10 @@ export class Translation {
   ): void {
     for (const [name, value] of Object.entries(fields)) {
       if (value === null || value === "false" || read.split(" ").includes(name)) continue;
-      if (ignored.split(" ").includes(name)) this.ignored.push(name);
-      else
+      if (!ignored.split(" ").includes(name))
         this.refuse(prefix + name, (Object.hasOwn(refused, name) && refused[name]) || "has nothing like it");
+      this.ignored.push(name);
+      if (namesRegion(name, value)) this.regions.push(...toArray(value).map(String));
     }
   }
 
