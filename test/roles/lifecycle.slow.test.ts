@@ -165,20 +165,35 @@ run = dekuper.find("snake")
 run.extend("10m")
 run.stop()
 fetched, status = run.fetch("copy", check=False), run.show()
-members = [[one["name"], one["extendedSeconds"], one["end"]["kind"]] for one in status["members"]]
+members = [[one["name"], round(one["extendedSeconds"] / 60), one["end"]["kind"]] for one in status["members"]]
 is_total = int(status["cost"]) == sum(int(one["cost"]) for one in status["members"])
 print(json.dumps([run.name, members, is_total, len(fetched["members"])]))`;
   assert.deepEqual(JSON.parse(await user.python(program).output()), [
     "snake",
     [
-      ["snake-trainer", 600, "stopped"],
-      ["snake-server-0", 600, "stopped"],
+      ["snake-trainer", 10, "stopped"],
+      ["snake-server-0", 10, "stopped"],
     ],
     true,
     2,
   ]);
   assert.ok(user.has("copy/trainer/receipt.json") && user.has("copy/server-0/receipt.json"));
   assert.equal((await orders()).length, 2);
+});
+
+it("a replica gets the group's extension once, even if it has got the lead's new deadline meanwhile", async () => {
+  const { consumer, user, path, untilSeen } = await aGroup(network, "once");
+  await user.run("run", path, "--detach");
+  await untilSeen(/server-0, start 1/);
+  const { dekuper } = consumer.session;
+  const [group, replica] = [await dekuper.attach("once"), await dekuper.attach("once-server-0")];
+  await group.extend(600, { confirm: async () => void (await replica.extend(598)) });
+  assert.equal((await replica.overview()).extendedSeconds, 598);
+  await group.extend(60);
+  const { extendedSeconds } = await replica.overview();
+  assert.ok(Math.abs(extendedSeconds - 660) <= 30, `${extendedSeconds}`);
+  assert.equal((await group.overview()).extendedSeconds, 660);
+  await group.stop();
 });
 
 it("a further replica joins when there is room, without a restart", async () => {

@@ -11,6 +11,7 @@ import { budgetOf, hasDefaultBudget } from "./budget.ts";
 import { planControllerExtension } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
 import type { ExtendRequest } from "./record.ts";
+import { isReplica } from "./roles/members.ts";
 
 /** What an extension costs, and whether the budget and the balance cover it. */
 export interface ExtensionProposal extends ExtensionCost {
@@ -68,7 +69,7 @@ export async function prepareExtendRequest(
     kind: "extend",
     seconds,
     budget: excess > 0n ? atMost.toString() : undefined,
-    ...(provision && { upTo: run.extendedSeconds + seconds }),
+    ...((provision || isReplica(record)) && { upTo: run.extendedSeconds + seconds }),
   };
   await provision?.provide(request, budget === null ? more : excess, signal);
   return request;

@@ -8,7 +8,7 @@ import { isOpenRequest, type RunRecord, stopRequestOf, unassignedSitesOf } from 
 import { type ReplicaRecord, sharesDeadline } from "./members.ts";
 
 /** Members start moments apart, which is not worth a transaction. */
-const TOLERANCE_SECONDS = 30;
+export const DEADLINE_TOLERANCE_SECONDS = 30;
 
 /** False while a member's time limit is about to change, or it has none. */
 const isSteady = (record: RunRecord): boolean =>
@@ -34,7 +34,7 @@ export async function shareDeadline(account: Account, records: readonly ReplicaR
   );
   for (const [at, { timeLimitAt = deadline, extendedSeconds }] of runs.entries()) {
     const seconds = deadline - timeLimitAt;
-    if (seconds <= TOLERANCE_SECONDS) continue;
+    if (seconds <= DEADLINE_TOLERANCE_SECONDS) continue;
     const seen = replicas[at] as ReplicaRecord;
     const id = `deadline ${deadline} ${seen.run?.orders.at(-1)}`;
     const request = { id, kind: "extend", seconds, upTo: extendedSeconds + seconds } as const;

@@ -19,6 +19,8 @@ import {
   type StopRequest,
   withRequest,
 } from "../record.ts";
+import { DEADLINE_TOLERANCE_SECONDS } from "../roles/deadline.ts";
+import { isReplica } from "../roles/members.ts";
 import type { StepContext } from "./context.ts";
 import { hasPassedMachineOn } from "./hand-over.ts";
 
@@ -77,10 +79,12 @@ async function stopLeases(context: StepContext, request: StopRequest): Promise<v
 export async function extend(context: StepContext, request: ExtendRequest): Promise<ExtendedRun | undefined> {
   const { access, record, signal } = context;
   let { ends } = request;
+  // The user and the lead may both ask for a replica's time, with amounts that differ by moments.
+  const slack = isReplica(record) ? Math.min(DEADLINE_TOLERANCE_SECONDS, request.seconds / 2) : 0;
   const isMined = async (): Promise<boolean> => {
     if (
       request.upTo !== undefined &&
-      (await context.account.overview(record)).extendedSeconds >= request.upTo
+      (await context.account.overview(record)).extendedSeconds >= request.upTo - slack
     )
       return true;
     const [first] = ends ?? [];
