@@ -64,7 +64,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
         const later = await profile.newPage();
         await later.goto(address);
         await later.getByRole("heading", { name: "Not started" }).waitFor();
-        await later.getByText(/^The launch was interrupted after its order/).waitFor();
+        assert.match(await later.locator("main").innerText(), /^The launch was interrupted after its order/m);
         assert.equal((await orders()).length, 1);
       },
     ),
@@ -90,20 +90,20 @@ it("the app's launches", { concurrency: true }, async (t) => {
       await dialog.getByText(/gets lr only in its environment/).waitFor();
       assert.deepEqual(await orders(), []);
       await dialog.getByRole("button", { name: "Run anyway" }).click();
-      await until("both orders", async () => (await orders()).length === 2);
+      await page.getByText(/2 succeeded/).waitFor();
     }),
     t.test("order a sweep within the form's maximum, at the providers that it names", async (own) => {
-      const { page, url, orders } = await visit(own);
+      const { page, url } = await visit(own);
       await openDraft(page, url, { script: "echo $LR" });
       await unfold(page);
       await field(page, "Sweep").fill("LR=1,2,3");
       await page.getByText(/The runs may go to provider\d or provider\d\. .* only for replacing/).waitFor();
       const shown = await page.getByText(/^At most .* for 3 runs$/).innerText();
       await clickRun(page); // a higher price would open a dialog
-      await until("all orders", async () => (await orders()).length === 3);
+      await page.getByText(/3 succeeded/).waitFor();
       const budgets = (await storedText(page)).matchAll(/"budget":\s*\{\s*"amount":\s*"(\d+)"/g);
-      const total = budgets.reduce((sum, [, budget = ""]) => sum + BigInt(budget), 0n);
-      assert.equal(shown, `At most ${formatCost(total, market.session.token)} for 3 runs`);
+      const totals = budgets.map(([, budget = ""]) => formatCost(3n * BigInt(budget), market.session.token));
+      assert.deepEqual(new Set(totals.map((total) => `At most ${total} for 3 runs`)), new Set([shown]));
     }),
   ]);
 });

@@ -121,6 +121,8 @@ export interface ReplicaInfo {
 export interface AgreedTerms {
   /** True if the run waits for a free provider, for as long as that takes. */
   readonly waits?: boolean | undefined;
+  /** @internal True if a provider was free at the launch, and the launcher stayed to order it. */
+  readonly isAttended?: boolean | undefined;
   /** Without `waits`, the run may still wait until this Unix time, such as for a replaced run to free its machine. */
   readonly waitsUntil?: number | undefined;
   /** The hourly price shown to the user. A waiting run never pays more, and any other run asks before it does. */
@@ -172,7 +174,7 @@ export interface ExtendRequest extends BaseRequest {
   readonly seconds: number;
   /** The run's budget with the extension, if the user has raised it. */
   readonly budget?: Amount | undefined;
-  /** The total seconds of all the run's extensions, including this one. Set for a controller, which may lose `ends`. */
+  /** The total seconds of all the run's extensions, including this one. Set for a controller, which may lose `ends`, and for a replica, which its lead extends too. */
   readonly upTo?: number | undefined;
   /** The leases' new end times. They are saved before the transaction, so that a retry does not add the time twice. */
   readonly ends?: readonly (LeaseRef & { readonly endsAt: number })[] | undefined;

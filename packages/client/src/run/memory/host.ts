@@ -22,10 +22,13 @@ const filesInMemory = (
   onStatus: ({ id }, sites) => copiesOf(id).measure(sites),
   holdsAllCopies: (id) => copiesOf(id).fits,
   requireCopies: ({ id }) => {
-    if (copiesOf(id).fits) return;
+    const { fits, isWanted } = copiesOf(id);
+    if (fits) return;
     throw new DekuperError(
       "WRONG_STATE",
-      "The run's files were too large for a page to carry them to another provider.",
+      isWanted
+        ? "The run's files were too large for a page to carry them to another provider."
+        : "The provider ended the run while no page followed it, so it was not moved.",
     );
   },
   pinInputs: async ({ file, runs, signal }) => ({
