@@ -82,6 +82,7 @@ export const marketSuites: readonly Suite[] = [
     { group: "light", files: ["test/light/*.test.ts"], needs: lightPods },
     {
       "conformance-kubernetes": { tier: "ci", needs: realPods },
+      "conformance-processes": { tier: "ci" },
       "conformance-namespaces": { needs: isolatedLightPods },
       "gated-inputs": { needs: ownHub },
       "remote-inputs": { needs: [...ownHub, "python-venv"] },
@@ -103,7 +104,7 @@ export const marketSuites: readonly Suite[] = [
       after: { needs: isolatedLightPods },
       jobs: { needs: isolatedLightPods },
       "shared-gpu": { needs: isolatedLightPods },
-      "light-market": { needs: lightPods },
+      "light-market": { tier: "ci", needs: lightPods },
       pace: { needs: lightPods },
       "hang-reports": { needs: [...isolatedLightPods, "light-torch"] },
       healthy: { needs: ["root", "go", "gcc", "light-torch", "program:ip"] },

@@ -126,6 +126,7 @@ const waiting: readonly Suite[] = [
     inOneProcess({
       name,
       files: [`oracle/test/${folders}*.test.ts`],
+      isCostly: name === "oracle with peers",
       needs: ["contracts", "go"],
       isInMemory: true,
     }),
@@ -133,11 +134,17 @@ const waiting: readonly Suite[] = [
   ...["1/2", "2/2"].map((shard) =>
     inOneProcess({
       name: `command ${shard}`,
-      files: ["cli/test/**/*.test.ts"],
+      files: ["cli/test/{!(python),*/**/*}.test.ts"],
       flags: [`--test-shard=${shard}`],
       needs: ["contracts"],
     }),
   ),
+  inOneProcess({
+    name: "Python package",
+    files: ["cli/test/python.test.ts"],
+    needs: ["contracts"],
+    isCostly: true,
+  }),
   nodeTests({
     group: "packages",
     name: "npm packages",
@@ -149,6 +156,7 @@ const waiting: readonly Suite[] = [
   inOneProcess({
     name: "client with a chain and peers",
     files: ["packages/client/test/loopback/*.test.ts"],
+    isCostly: true,
     needs: ["contracts"],
   }),
 ].flat();
@@ -189,7 +197,13 @@ const inGo: readonly Suite[] = [
 const units: readonly Suite[] = [
   inOneProcess({
     name: "client",
-    files: ["packages/client/test/{,!(loopback|simulation)/**/}*.test.ts"],
+    files: ["packages/client/test/{,!(loopback|simulation|node|task)/**/}*.test.ts"],
+    needs: ["contracts"],
+  }),
+  // These start git thousands of times. A fork costs ten times as much once other tests have filled the process's memory.
+  inOneProcess({
+    name: "client's inputs",
+    files: ["packages/client/test/{node,task}/**/*.test.ts"],
     needs: ["contracts"],
   }),
   inOneProcess({ name: "projects", files: ["packages/project/test/**/*.test.ts"], needs: ["contracts"] }),
@@ -197,15 +211,21 @@ const units: readonly Suite[] = [
   inOneProcess({
     name: "simulation of the supervisor",
     files: ["packages/client/test/simulation/*.test.ts"],
+    isCostly: true,
   }),
-  isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"] }),
+  isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"], isCostly: true }),
   isolated({ name: "what releases offer", files: ["test/releases/!(*.slow).test.ts"], needs: ["contracts"] }),
   inOneProcess({
     name: "data of releases",
     files: ["test/releases/stored/*.test.ts"],
     needs: ["contracts", "go", "light-torch"],
   }),
-  isolated({ name: "pool of rollout servers", files: ["test/pool/*.test.ts"], needs: ["python"] }),
+  isolated({
+    name: "pool of rollout servers",
+    files: ["test/pool/*.test.ts"],
+    needs: ["python"],
+    isCostly: true,
+  }),
   inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"] }),
   inOneProcess({
     name: "app without a browser",

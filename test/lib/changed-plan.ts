@@ -59,9 +59,13 @@ export function planFor(changes: Changes, suites: readonly Suite[], dependencies
   return { checks, tests, remaining };
 }
 
-/** Hardhat runs its tests on a chain of its own. */
-const mayBeLight = (suite: Suite): boolean =>
-  (suite.tier ?? "quick") === "quick" && suite.counts !== "mocha" && !startsClusters(suite);
+/** Hardhat runs its tests on a chain of its own. Unit tests are in the CI tier only for the cost of their whole suite. */
+function mayBeLight(suite: Suite): boolean {
+  const { tier = "quick", group, counts } = suite;
+  return (
+    (tier === "quick" || (tier === "ci" && group === "units")) && counts !== "mocha" && !startsClusters(suite)
+  );
+}
 
 /** Whether the test or one of its helpers imports something that starts a chain, a browser or a cluster. */
 export function startsServices(test: string, dependencies: Dependencies): boolean {

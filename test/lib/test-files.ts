@@ -12,6 +12,8 @@ export interface NodeTests extends Omit<Suite, "command" | "counts" | "prepares"
   readonly flags?: readonly string[];
   /** How many files run at a time; one by default. */
   readonly concurrency?: number;
+  /** Moves the files that would be quick to the CI tier. */
+  readonly isCostly?: boolean;
 }
 
 /** Expands paths and globs. Throws if a plain path does not exist. */
@@ -22,10 +24,10 @@ export function filesOf(...patterns: readonly string[]): string[] {
 }
 
 /** Declares tests for Node's runner. Without a `tier`, files named `*.slow.test.ts` form a slow suite, and the others a quick one. */
-export function nodeTests({ flags = [], concurrency = 1, ...suite }: NodeTests): Suite[] {
+export function nodeTests({ flags = [], concurrency = 1, isCostly, ...suite }: NodeTests): Suite[] {
   const tiers = Map.groupBy(
     filesOf(...suite.files),
-    (file) => suite.tier ?? (file.endsWith(".slow.test.ts") ? "slow" : "quick"),
+    (file) => suite.tier ?? (file.endsWith(".slow.test.ts") ? "slow" : isCostly ? "ci" : "quick"),
   );
   const options = ["--disable-warning=ExperimentalWarning", `--test-concurrency=${concurrency}`, ...flags];
   return [...tiers].map(([tier, files]) => ({
