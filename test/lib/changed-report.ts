@@ -1,29 +1,34 @@
 /** Tells what `npm test -- --changed` has left out, and how to run it. */
-import type { Suite } from "./suite.ts";
+import { select } from "./selection.ts";
+import type { Suite, Tier } from "./suite.ts";
 import { COLUMNS } from "./summary.ts";
 
-const isQuick = ({ tier = "quick" }: Suite): boolean => tier === "quick";
+const SLOW_TIERS: readonly Tier[] = ["ci", "slow"];
 
 /** Returns commands that run exactly the `remaining` suites of `all`, ready to be pasted. Empty if there are none. */
 export function remainingReport(remaining: readonly Suite[], all: readonly Suite[]): string {
-  const commands = [
-    commandFor("npm test", remaining, all.filter(isQuick)),
-    commandFor(
-      "npm run test:slow",
-      remaining,
-      all.filter((suite) => !isQuick(suite)),
-    ),
-  ].filter(Boolean);
+  /** Returns the suite's group if that selects it, and only suites that remain. */
+  const wordFor = (suite: Suite, tiers: readonly Tier[]): string => {
+    const ofGroup = select(all, tiers, [suite.group]);
+    return ofGroup.includes(suite) && ofGroup.every((one) => remaining.includes(one))
+      ? suite.group
+      : suite.name;
+  };
+  const slowWords = remaining
+    .filter(({ tier }) => tier === "slow")
+    .map((suite) => wordFor(suite, SLOW_TIERS));
+  const covered = select(all, SLOW_TIERS, slowWords);
+  const quickWords = remaining
+    .filter((suite) => !covered.includes(suite))
+    .map((suite) => wordFor(suite, ["quick"]));
+  const commands = [commandFor("npm test", quickWords), commandFor("npm run test:slow", slowWords)].filter(
+    Boolean,
+  );
   if (commands.length === 0) return "";
   return ["The change also touches heavier suites. To run them:", ...commands].join("\n\n");
 }
 
-function commandFor(script: string, remaining: readonly Suite[], ofScript: readonly Suite[]): string {
-  const isWhole = (group: string): boolean =>
-    ofScript.every((suite) => suite.group !== group || remaining.includes(suite));
-  const names = ofScript
-    .filter((suite) => remaining.includes(suite))
-    .map(({ group, name }) => (isWhole(group) ? group : name));
+function commandFor(script: string, names: readonly string[]): string {
   const rows: string[] = [];
   for (const name of new Set(names)) {
     const fits = rows.length > 0 && `    --only "${rows.at(-1)},${name}" \\`.length <= COLUMNS;

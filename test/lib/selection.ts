@@ -4,16 +4,21 @@ import { releases } from "../releases/releases.ts";
 import { isMachineNeed, unless } from "./needs.ts";
 import { preparationsOf, type Suite, type Tier } from "./suite.ts";
 
+const TIERS: readonly Tier[] = ["quick", "ci", "slow"];
+
 /**
- * Returns the suites of `tiers`, or those that `only` names. A group or name that these tiers lack is taken from the others.
- * Throws if no tier has it.
+ * Returns the suites of `tiers`, or those that `only` names. A name means one suite, of the slowest of these tiers that has it.
+ * A group or name that they lack is taken from the quickest other tier. Throws if no tier has it.
  */
 export function select(suites: readonly Suite[], tiers: readonly Tier[], only?: readonly string[]): Suite[] {
   const isInTiers = ({ tier = "quick" }: Suite): boolean => tiers.includes(tier);
   if (only === undefined) return suites.filter(isInTiers);
   const wanted = only.flatMap((word) => {
     const named = suites.filter(({ group, name }) => word === group || word === name);
-    if (named.length > 0) return named.some(isInTiers) ? named.filter(isInTiers) : named;
+    const ofTier = (wanted: Tier): Suite[] => named.filter(({ tier = "quick" }) => tier === wanted);
+    if (named.some((suite) => suite.group === word && isInTiers(suite))) return named.filter(isInTiers);
+    const found = [...tiers.toReversed(), ...TIERS].map(ofTier).find(({ length }) => length > 0);
+    if (found !== undefined) return found;
     const groups = [...new Set(suites.map(({ group }) => group))].sort().join(", ");
     throw new Error(
       `There is no group or suite "${word}". --list names the suites. The groups are ${groups}.`,

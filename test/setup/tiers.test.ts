@@ -71,6 +71,12 @@ describe("selecting suites", () => {
     assert.deepEqual(namesOf(select(all, ["quick"], ["large", "b"])), ["b", "c"]);
   });
 
+  it("takes only one of two tiers' suites with the same name", () => {
+    const twins = [suiteOf("a", { tier: "ci" }), suiteOf("a", { tier: "slow" })];
+    assert.deepEqual(select(twins, ["quick"], ["a"]), [twins[0]]);
+    assert.deepEqual(select(twins, ["ci", "slow"], ["a"]), [twins[1]]);
+  });
+
   it("refuses an unknown name, and lists the groups", () => {
     assert.throws(() => select(all, ["quick"], ["unit"]), /no group or suite "unit".*are large, units\./);
   });
