@@ -165,14 +165,14 @@ run = dekuper.find("snake")
 run.extend("10m")
 run.stop()
 fetched, status = run.fetch("copy", check=False), run.show()
-members = [[one["name"], round(one["extendedSeconds"] / 60), one["end"]["kind"]] for one in status["members"]]
+members = [[one["name"], one["extendedSeconds"], one["end"]["kind"]] for one in status["members"]]
 is_total = int(status["cost"]) == sum(int(one["cost"]) for one in status["members"])
 print(json.dumps([run.name, members, is_total, len(fetched["members"])]))`;
   assert.deepEqual(JSON.parse(await user.python(program).output()), [
     "snake",
     [
-      ["snake-trainer", 10, "stopped"],
-      ["snake-server-0", 10, "stopped"],
+      ["snake-trainer", 600, "stopped"],
+      ["snake-server-0", 600, "stopped"],
     ],
     true,
     2,

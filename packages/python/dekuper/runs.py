@@ -229,11 +229,13 @@ class _RunWithRoles(Run):
 
     def extend(self, by: str) -> Json:
         """Extends the members that are running. `more` is the most that it costs for all of them."""
-        extended = [super().extend(by)]
+        extended = []
         for _, run in self._members[1:]:
             status = answer(["show", run.id], {"DEKUPER_POLLING": "1"})
             if status["leases"] and status["end"] is None:
                 extended.append(run.extend(by))
+        # The lead comes last, because its supervisor would pass its new deadline on to the others, on top of `by`.
+        extended.insert(0, super().extend(by))
         more = str(sum(int(one["more"] or 0) for one in extended))
         return {"name": self.name, "more": more, "timeLimitAt": extended[0]["timeLimitAt"], "members": extended}
 
