@@ -8,7 +8,7 @@ import { decodeRecord, encodeRecord, isUnreadableRecord } from "@dekuper/client/
 import type { Address, Hex } from "viem";
 import { browserGroupStore } from "./browser-groups.ts";
 import { browserStore, databaseProblem } from "./browser-store.ts";
-import { legacyStopRequestOf, readLegacyRecords } from "./older-formats/run-stores.ts";
+import { eraseLegacyRecord, legacyStopRequestOf, readLegacyRecords } from "./older-formats/run-stores.ts";
 import { reportProblem, withBrowserHint } from "./storage-problems.ts";
 
 const encodedRecordStore = browserStore<string>("records");
@@ -54,6 +54,7 @@ export function browserRunRecordStore(registry: Address): Host["store"] {
       const stored = await encodedRecordStore.get(prefix + record.id);
       if (stored !== undefined && isUnreadableRecord(decode(stored))) inMemory.set(record.id, record);
       else await encodedRecordStore.put(prefix + record.id, recordText.encode(record));
+      if (record.deletion) await eraseLegacyRecord(record.id);
     },
     all: async (isStrict) => {
       const problem = await databaseProblem();

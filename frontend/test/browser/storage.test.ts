@@ -149,7 +149,9 @@ describe("the browser's database", () => {
     assert.partialDeepStrictEqual(await page.evaluate(() => app.records.all(true)), [{ name: "train" }]);
   });
 
-  it("makes records of the orders, runs and unconfirmed stops of release 0.2.0", { skip }, async (t) => {
+  it("makes records of the orders, runs and unconfirmed stops of release 0.2.0, and erases a deleted one", {
+    skip,
+  }, async (t) => {
     const open = await profile(t);
     const { taskId, consumer } = aRun();
     const order = { consumer, registry: taskRegistry, draft: "0xd1", ratePerHour: 7n, touchedAt: 5_000 };
@@ -169,11 +171,18 @@ describe("the browser's database", () => {
       { orders, taskId, run: encodeRun(aRun()) },
     );
     await old.close();
-    assert.partialDeepStrictEqual(await (await open("/app")).evaluate(() => app.records.all(true)), [
+    const page = await open("/app");
+    assert.partialDeepStrictEqual(await page.evaluate(() => app.records.all(true)), [
       { id: taskId, phase: "stopping", origin: { draft: "0xd1" }, trial: { sweep: "train", number: 2 } },
       { name: "waits", phase: "waiting", terms: { ratePerHour: "7" } },
       { name: "dropped", phase: "ended", end: { kind: "cancelled" } },
     ]);
+
+    const { stores } = await page.evaluate(async () => {
+      await app.records.save({ ...app.record, deletion: { runId: "", at: 1, leases: [] } });
+      return app.dump();
+    });
+    assert.deepEqual([stores.runs, stores.drafts?.length], [[], 2]);
   });
 
   it("says that another tab blocks its upgrade, goes on when that one closes, and keeps the old data", async (t) => {

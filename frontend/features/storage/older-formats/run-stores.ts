@@ -1,6 +1,6 @@
 /**
  * Dekuper versions up to 0.2.0 spread each run's data over several stores. This module converts that data into run records
- * when it is read. The old data is never modified, so it serves as its own backup.
+ * when it is read. The old data stays until its run is deleted, so it serves as its own backup.
  */
 
 import { decodeRun, newRecord, type RunRecord } from "@dekuper/client/internal/run-records";
@@ -60,6 +60,13 @@ export async function readLegacyRecords(registry: Address): Promise<(RunRecord |
   });
   const unordered = all.filter((order) => order.registry === registry && order.taskId === undefined);
   return [...(await Promise.all(ordered)), ...unordered.map(recordOfOrder)];
+}
+
+/** Erases the run and the order behind a record. Call it once the record itself is stored. */
+export async function eraseLegacyRecord(id: Hex): Promise<void> {
+  await legacyRunStore.delete(id);
+  for (const order of await legacyOrderStore.startingWith("order-"))
+    if (recordIdOf(order) === id) await legacyOrderStore.delete(order.id);
 }
 
 /** Returns why a run was stopped, if an older Dekuper version recorded the reason in this browser. */

@@ -47,7 +47,7 @@ export interface RecipeReport {
   /** How many of the skipped rows are images that passed the check, but could not be decoded. */
   readonly damaged?: number;
   /** Set if the base model was quantized. */
-  readonly bits?: 4;
+  readonly bits?: 4 | undefined;
   /** Compares `after` with `head`. */
   readonly headVerdict?: keyof typeof HEAD_VERDICTS;
   /** The step at which the training ended early, because its loss stayed infinite or NaN. */
