@@ -126,7 +126,7 @@ const waiting: readonly Suite[] = [
     inOneProcess({
       name,
       files: [`oracle/test/${folders}*.test.ts`],
-      isCostly: name === "oracle with peers",
+      isCostly: name !== "oracle",
       needs: ["contracts", "go"],
       isInMemory: true,
     }),
