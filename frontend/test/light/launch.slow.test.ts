@@ -6,11 +6,14 @@ import { formatCost, MIN_SECONDS } from "@dekuper/protocol";
 import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
 import { until } from "../../../test/kit/until.ts";
-import { launchHeadlessShell, newProfile, signedIn } from "../browser.ts";
+import { launchHeadlessShell, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { clickRun, endOfRun, field, openDraft, storedText, unfold } from "../task-path.ts";
 
 const IS_LEAVING_QUESTIONED = '!dispatchEvent(new Event("beforeunload", { cancelable: true }))';
+
+const untilSucceeded = (page: Page, hasText: string) =>
+  page.getByRole("article").filter({ hasText }).getByText("Succeeded", { exact: true }).waitFor();
 
 it("the app's launches", { concurrency: true }, async (t) => {
   await using market = await TestMarket.open({ mode: "light", providers: 2 });
@@ -90,7 +93,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
       await dialog.getByText(/gets lr only in its environment/).waitFor();
       assert.deepEqual(await orders(), []);
       await dialog.getByRole("button", { name: "Run anyway" }).click();
-      await page.getByText(/2 succeeded/).waitFor();
+      await untilSucceeded(page, "Sweep of 2 runs");
     }),
     t.test("order a sweep within the form's maximum, at the providers that it names", async (own) => {
       const { page, url } = await visit(own);
@@ -100,7 +103,7 @@ it("the app's launches", { concurrency: true }, async (t) => {
       await page.getByText(/The runs may go to provider\d or provider\d\. .* only for replacing/).waitFor();
       const shown = await page.getByText(/^At most .* for 3 runs$/).innerText();
       await clickRun(page); // a higher price would open a dialog
-      await page.getByText(/3 succeeded/).waitFor();
+      await untilSucceeded(page, "Sweep of 3 runs");
       const budgets = (await storedText(page)).matchAll(/"budget":\s*\{\s*"amount":\s*"(\d+)"/g);
       const totals = budgets.map(([, budget = ""]) => formatCost(3n * BigInt(budget), market.session.token));
       assert.deepEqual(new Set(totals.map((total) => `At most ${total} for 3 runs`)), new Set([shown]));

@@ -112,12 +112,11 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
 
 /**
  * Tells whether whoever launched the run went away before any node had its key, and stayed away until the leases ended. Such a
- * launch is not paid for again by itself, unless a group or a controller counts on it, or it was left to start whenever it could.
+ * launch is not paid for again by itself, unless a group or a controller counts on it, or it was to start whenever it could.
  */
 function isDesertedLaunch(record: RunRecord, sites: readonly ObservedSite[]): boolean {
-  const { waits, isAttended } = record.terms ?? {};
   const isOwnAffair =
-    record.controller === undefined && (isReplica(record) ? isLead(record) : !waits || isAttended === true);
+    record.controller === undefined && (isReplica(record) ? isLead(record) : !record.terms?.waits);
   const isUnseen = ({ status, wasLive }: ObservedSite): boolean => hasMissedKey(status) && !wasLive;
   return isOwnAffair && ordersIn(record).length === 1 && sites.every(isUnseen);
 }

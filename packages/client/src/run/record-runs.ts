@@ -149,17 +149,15 @@ function copierOf({ host: { files } }: Account, { task }: ProposedRun, id: Hex) 
 async function recordSingleRun(account: Account, run: ConfirmedRun, options: RunOptions): Promise<RunHandle> {
   const { task, proposal, managed } = run;
   const id = orderIdOf(run);
-  const { isWaiting, stopped, offers } = proposal;
-  const isAtOnce = !isWaiting && stopped.length === 0 && !managed && !task.inheritance?.isPending;
-  const agreed = recordOf(account, run, id, id, options);
-  const isAttended = isAtOnce && !options.leavesLaunch;
-  const fresh = isAttended ? { ...agreed, terms: { ...agreed.terms, isAttended } } : agreed;
+  const fresh = recordOf(account, run, id, id, options);
   const waits = fresh.terms?.waits;
   const copy = copierOf(account, run, id);
   // Any supervisor may launch a run that waits. Another run needs the copy only to change providers.
   if (waits) await copy?.();
   const record = await account.create(fresh);
   const copying = copy && !waits ? copyInputsOrReport(account, record, copy, options.onEvent) : undefined;
+  const { isWaiting, stopped, offers } = proposal;
+  const isAtOnce = !isWaiting && stopped.length === 0 && !managed && !task.inheritance?.isPending;
   const handle = new RunHandle(account, record.id, options, {
     isNew: true,
     task,

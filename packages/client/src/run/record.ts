@@ -121,8 +121,6 @@ export interface ReplicaInfo {
 export interface AgreedTerms {
   /** True if the run waits for a free provider, for as long as that takes. */
   readonly waits?: boolean | undefined;
-  /** @internal True if a provider was free at the launch, and the launcher stayed to order it. */
-  readonly isAttended?: boolean | undefined;
   /** Without `waits`, the run may still wait until this Unix time, such as for a replaced run to free its machine. */
   readonly waitsUntil?: number | undefined;
   /** The hourly price shown to the user. A waiting run never pays more, and any other run asks before it does. */

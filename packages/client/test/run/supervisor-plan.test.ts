@@ -59,7 +59,6 @@ describe("a supervisor's plan", () => {
       ["conclude", "vacate", "vacate"],
     );
     equal(stepOf(aRecord({ terms: { waits: true } }), false), "vacate");
-    equal(stepOf(aRecord({ terms: { waits: true, isAttended: true } }), false), "conclude");
   });
 
   it("asks a silent provider for a result that the chain has, for a limited time", () => {

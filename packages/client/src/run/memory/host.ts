@@ -29,6 +29,7 @@ const filesInMemory = (
       isWanted
         ? "The run's files were too large for a page to carry them to another provider."
         : "The provider ended the run while no page followed it, so it was not moved.",
+      { details: isWanted ? {} : { isUnfollowed: true } },
     );
   },
   pinInputs: async ({ file, runs, signal }) => ({

@@ -133,9 +133,11 @@ function endOf(record: RunRecord, over: RunOverEvent | undefined, at: number): R
   const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
   const kind = (isCut && unassigned?.kind) || endKindOf(status);
   const cause = isTakenBack(kind) ? `${describeStop(status?.ended)} ` : "";
+  // If no replacement was sought, the provider's own reason says more.
+  const isUnreplaced = isCut && error?.details.isUnfollowed !== true;
   return {
     kind,
-    words: (isCut && error && cause + error.message) || (over?.words ?? describeEnd(status)),
+    words: (isUnreplaced && error && cause + error.message) || (over?.words ?? describeEnd(status)),
     outcome,
     ended: status?.ended,
     at,
