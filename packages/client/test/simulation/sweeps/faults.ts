@@ -9,7 +9,7 @@ export const SWEEP_FAULTS: Readonly<Record<string, Patch>> = {
   },
   "all secret values look alike": {
     file: "client/src/run/groups/trial-work.ts",
-    from: "if (own !== MASKED_VALUE) return own === value;",
-    to: "return own === value || own === MASKED_VALUE;",
+    from: "if (own !== MASKED_VALUE) return own === value ||",
+    to: "return own === MASKED_VALUE || own === value ||",
   },
 };
