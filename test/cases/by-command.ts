@@ -17,14 +17,12 @@ export async function consumerAt(network: TestMarket, servers: Awaited<ReturnTyp
   const { state } = network;
   const home = { HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
   const user = (await network.consumer()).user.with({ env: { ...servers.env, ...home } });
-  const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
-  const fileOf = (name: string, task: object) =>
-    user.writeTask(state.path(`${name}.yaml`), { ...usual, ...task });
-  const run = (name: string, task: object, ...options: string[]) =>
-    user.start("run", fileOf(name, task), "--yes", "--to", state.path(name), ...options);
-  /** For a task that uses the user's logins. */
-  const approve = (name: string, task: object) => user.run("approve", fileOf(name, task), "--unattended");
-  return { run, approve, user, env: user.env };
+  const run = (name: string, task: object, ...options: string[]) => {
+    const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
+    const file = user.writeTask(state.path(`${name}.yaml`), { ...usual, ...task });
+    return user.start("run", file, "--yes", "--to", state.path(name), ...options);
+  };
+  return { run, user, env: user.env };
 }
 
 /** Jobs that need more than one task file, and `dekuper run` itself. */
@@ -33,7 +31,7 @@ export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<t
   const aConsumer = () => consumerAt(network, servers);
 
   it("gets inputs from the hub, a bucket, a site and git, and passes its output to the next run", async () => {
-    const { run, approve } = await aConsumer();
+    const { run } = await aConsumer();
     await servers.s3.request("/mine", { method: "PUT" });
     await servers.s3.request("/mine/train/a%20b%2B.csv", { method: "PUT", body: "rows\n" });
     execFileSync("sh", ["-c", REPOSITORY], { cwd: state.dir, env: { PATH: process.env.PATH } });
@@ -47,7 +45,6 @@ export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<t
     ];
     const command =
       "cat ~/.cache/huggingface/hub/models--org--tiny/snapshots/*/config.json onnx/weights 'train/a b+.csv' words code/main.py > /output/all";
-    await approve("gather", { inputs, command });
     await run("gather", { inputs, command }).output();
     const log = await run("next", { inputs: ["run://gather/all"], command: "cat all" }).output();
     assert.match(log, /^\{\}\nweights\nrows\nfiles.example.org\/words\ncode\n/);
@@ -78,13 +75,11 @@ export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<t
   });
 
   it("runs in a private image, whose login is in no output and in no file of the daemon", async () => {
-    const { run, approve } = await aConsumer();
+    const { run } = await aConsumer();
     const { username, password } = servers.registry.login;
     const auth = btoa(`${username}:${password}`);
     writeFileSync(state.path("config.json"), JSON.stringify({ auths: { [REGISTRY]: { auth } } }));
-    const task = { image: `${REGISTRY}/private:1`, login: true, command: "echo $PRIVATE" };
-    await approve("private", task);
-    const hired = run("private", task);
+    const hired = run("private", { image: `${REGISTRY}/private:1`, login: true, command: "echo $PRIVATE" });
     assert.match(await hired.output(), /^yes$/m);
     for (const secret of [password, auth]) {
       assert.ok(!(hired.stdout() + hired.stderr()).includes(secret));

@@ -50,7 +50,7 @@ export function approveTask(stateDir: string, path: string, fields: object): voi
     // A role's resources may be partial, and name no access anyway.
     const resources = { duration: "1m" };
     const merged = { command: "true", ...shared, ...own, resources };
-    const { replicas: _, ...task }: Record<string, unknown> = merged;
+    const { replicas: _, duration: _duration, ...task }: Record<string, unknown> = merged;
     let file: TaskFile;
     try {
       file = parseTaskFile(JSON.stringify(task), "task.yaml", "task");
