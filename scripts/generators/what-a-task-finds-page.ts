@@ -131,6 +131,8 @@ Further variables let \`mpirun\` start on all workers, as root and without ssh: 
 \`HOME\`, \`USER\` and \`PATH\` come from the image, if it sets them. [\`dekuper.torch\`](../guides/several-providers.md) is appended to \`PYTHONPATH\`, so keep
 \`:$PYTHONPATH\` if your command sets that variable.
 
+Without a real GPU, a task with several workers or simulated GPUs gets \`ACCELERATE_USE_CPU=true\`, so that Accelerate and Trainer train one model together.
+
 A task with [a network](../concepts/networking.md) also gets the proxy's settings in ${namesOf(proxyVariables)}.
 `;
   },

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"strconv"
 	"time"
 
 	"dekuper.io/agent/internal/userland/torchcheck"
@@ -20,6 +21,7 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 	report := f.root.TorchReport()
 	os.Remove(report)
 	if !torchcheck.HasRealGPUs(string(f.root)) {
+		order.Env = withProcessesJoinedOnCPU(order.Env)
 		return run(order)
 	}
 	env := map[string]string{torchcheck.Variable: report}
@@ -44,6 +46,19 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 			return exitNoGPU
 		}
 	}
+}
+
+// withProcessesJoinedOnCPU returns the variables of a command that has no real GPU. Unless Accelerate is told to use
+// the CPU, it ignores its launcher there, and each process trains a model of its own.
+func withProcessesJoinedOnCPU(env map[string]string) map[string]string {
+	workers, _ := strconv.Atoi(env["NNODES"])
+	processes, _ := strconv.Atoi(env["PET_NPROC_PER_NODE"])
+	if workers*processes <= 1 {
+		return env
+	}
+	joined := map[string]string{"ACCELERATE_USE_CPU": "true"}
+	maps.Copy(joined, env)
+	return joined
 }
 
 // TorchFault returns the reason why PyTorch saw no GPU, or "" if the command ended for another reason.
