@@ -108,7 +108,7 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 		command.Stderr = standard[2]
 	}
 	command.Env = os.Environ()
-	for name, value := range order.Env {
+	for name, value := range withProcessesJoinedOnCPU(order.Env, string(f.root)) {
 		command.Env = append(command.Env, name+"="+value)
 	}
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: order.Terminal != nil}

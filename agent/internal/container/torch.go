@@ -21,7 +21,6 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 	report := f.root.TorchReport()
 	os.Remove(report)
 	if !torchcheck.HasRealGPUs(string(f.root)) {
-		order.Env = withProcessesJoinedOnCPU(order.Env)
 		return run(order)
 	}
 	env := map[string]string{torchcheck.Variable: report}
@@ -48,12 +47,12 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 	}
 }
 
-// withProcessesJoinedOnCPU returns the variables of a command that has no real GPU. Unless Accelerate is told to use
-// the CPU, it ignores its launcher there, and each process trains a model of its own.
-func withProcessesJoinedOnCPU(env map[string]string) map[string]string {
+// withProcessesJoinedOnCPU returns the variables of any process, also of one that mpirun starts from another worker.
+// Without a real GPU, Accelerate ignores its launcher unless it is told to use the CPU, and each process trains alone.
+func withProcessesJoinedOnCPU(env map[string]string, root string) map[string]string {
 	workers, _ := strconv.Atoi(env["NNODES"])
 	processes, _ := strconv.Atoi(env["PET_NPROC_PER_NODE"])
-	if workers*processes <= 1 {
+	if workers*processes <= 1 || torchcheck.HasRealGPUs(root) {
 		return env
 	}
 	joined := map[string]string{"ACCELERATE_USE_CPU": "true"}
