@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { MIN_SECONDS } from "@dekuper/protocol";
 import { isOver, type RunSummary } from "../../packages/client/src/chain/runs.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { restartDaemon } from "../kit/faults.ts";
@@ -90,7 +91,9 @@ describe("jobs with `perGpu`", () => {
     assert.ok(host && guest && third);
     assert.equal(host.ratePerHour, third.ratePerHour);
     assert.ok(guest.ratePerHour < host.ratePerHour / 10n);
-    assert.ok((host.endedAt ?? 0) >= (guest.endedAt ?? Number.POSITIVE_INFINITY));
+    // A lease that is completed in its first minute ends with that minute.
+    const latest = Math.max(host.endedAt ?? 0, guest.orderedAt + MIN_SECONDS);
+    assert.ok(latest >= (guest.endedAt ?? Number.POSITIVE_INFINITY), `${latest} < ${guest.endedAt}`);
   });
 
   it("are repeated alone if they run out of GPU memory, and elsewhere if their host is stopped", async () => {

@@ -46,10 +46,12 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
 
   it("is by its time limit, even if it ignores SIGTERM, and its output can still be read", async () => {
     // An earlier attempt writes the file, because a busy machine may need more than the second that this one has.
-    await runToEnd(driver, await next({ command: sh("echo kept >/output/kept") }));
+    const earlier = await next({ command: sh("echo kept >/output/kept") });
+    await runToEnd(driver, earlier);
+    const outputs = [(await folderOf(driver, earlier)).snapshot.root];
     const script = "trap '' TERM; while :; do sleep 1; done";
     const lease = await next({ command: sh(script), runSeconds: 1, grace: 1 });
-    const { end } = await runToEnd(driver, lease);
+    const { end } = await runToEnd(driver, { ...lease, run: { ...lease.run, outputs } });
     assert.deepEqual([end?.timeLimit, end?.outOfMemory], [true, false]);
     assert.notEqual(end?.exitCode, 0);
     assert.equal((await folderOf(driver, lease)).files.get("kept")?.toString(), "kept\n");
@@ -71,7 +73,7 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
 
   // Last, because the kernel may kill the whole container.
   it("is out of memory if it used more than ordered: its output is as it left it, and does not count as finished", async () => {
-    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done
+    const script = `head -c 4096 /dev/zero >/output/last.pt; echo saved; until [ -e /tmp/.dekuper-go ]; do sleep 0.1; done
       exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/.dekuper-grow ]; do sleep 0.1; done
       echo late >/output/late; a=x; while :; do a=$a$a; done`;
     const lease = await next({ command: sh(script) });
