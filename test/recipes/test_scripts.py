@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import random
+import runpy
 import shutil
 import sys
 import tempfile
@@ -219,9 +220,9 @@ class Chat(Case):
         self.assertEqual((task.report["verdict"], task.report["inputs"]["bits"]), ("improved", 4))
         path = str(task.folder / "output/model")
         self.assertTrue(pipeline("text-generation", path, tokenizer=path)("abc", max_new_tokens=2))
-        printed = {}
+        (task.folder / "usage.py").write_text(os.environ["FOUR_BIT_USAGE"])
         with contextlib.chdir(path):
-            exec(os.environ["FOUR_BIT_USAGE"], printed)
+            printed = runpy.run_path(str(task.folder / "usage.py"))
         layers = printed["model"].model.modules()
         states = [layer.weight.quant_state for layer in layers if type(layer).__module__ == "bitsandbytes.nn.modules"]
         self.assertEqual({(state.quant_type, state.nested) for state in states}, {("nf4", True)})
