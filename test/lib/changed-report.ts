@@ -8,20 +8,20 @@ const SLOW_TIERS: readonly Tier[] = ["ci", "slow"];
 /** Returns commands that run exactly the `remaining` suites of `all`, ready to be pasted. Empty if there are none. */
 export function remainingReport(remaining: readonly Suite[], all: readonly Suite[]): string {
   /** Returns the suite's group if that selects it, and only suites that remain. */
-  const wordFor = (suite: Suite, tiers: readonly Tier[]): string => {
+  const nameFor = (suite: Suite, tiers: readonly Tier[]): string => {
     const ofGroup = select(all, tiers, [suite.group]);
     return ofGroup.includes(suite) && ofGroup.every((one) => remaining.includes(one))
       ? suite.group
       : suite.name;
   };
-  const slowWords = remaining
+  const slowNames = remaining
     .filter(({ tier }) => tier === "slow")
-    .map((suite) => wordFor(suite, SLOW_TIERS));
-  const covered = select(all, SLOW_TIERS, slowWords);
-  const quickWords = remaining
+    .map((suite) => nameFor(suite, SLOW_TIERS));
+  const covered = select(all, SLOW_TIERS, slowNames);
+  const quickNames = remaining
     .filter((suite) => !covered.includes(suite))
-    .map((suite) => wordFor(suite, ["quick"]));
-  const commands = [commandFor("npm test", quickWords), commandFor("npm run test:slow", slowWords)].filter(
+    .map((suite) => nameFor(suite, ["quick"]));
+  const commands = [commandFor("npm test", quickNames), commandFor("npm run test:slow", slowNames)].filter(
     Boolean,
   );
   if (commands.length === 0) return "";
