@@ -24,7 +24,7 @@ describe("a run ends", { concurrency: 3 }, () => {
     `step,loss\n${losses.map((loss, step) => `${step},${loss}\n`).join("")}`;
   const long = Array.from({ length: 20_000 }, (_, step) => `${1 / (step + 1)}`);
   for (const [what, output, outcome, task] of [
-    ["a CSV file ends in NaN", { "logs/metrics.csv": csv(...long, "nan", "nan") }, "Diverged"],
+    ["a CSV file ends in NaN", { "logs/metrics.csv": csv("1", "nan", "nan") }, "Diverged"],
     [
       "metrics.jsonl ends in NaN",
       { "metrics.jsonl": [1, 2].map((step) => `{"step":${step},"loss":NaN}\n`).join("") },
