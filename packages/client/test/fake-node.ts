@@ -49,6 +49,8 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
+    // Like a real node. By default, libp2p refuses a host's sixth connection within a second.
+    connectionManager: { inboundConnectionThreshold: Number.MAX_SAFE_INTEGER },
     services: {
       identify: identify(),
       // Each test's client has the same address, for which gossipsub would ignore all after the thirteenth.
