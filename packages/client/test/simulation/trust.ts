@@ -51,6 +51,8 @@ export class Trust {
   away: Machine | undefined;
   /** Called when the user has blocked a node, or lifted its block. */
   onEdit: () => void = () => undefined;
+  /** Whether all endorsed providers have been blocked or revoked at the same time. */
+  hasExcludedAll = false;
   readonly #world: World;
   readonly #chain: Chain;
   readonly #home: Machine;
@@ -95,6 +97,9 @@ export class Trust {
     const seconds = world.random.between(5, event === "registry outage" ? 120 : 300);
     world.note(`a ${event} hits ${event === "registry outage" ? "all" : provider.name} for ${seconds} s`);
     world.clock.after(seconds * 1_000, this.begin(event, provider));
+    const isExcluded = (node: Address) =>
+      this.#revokedAt.has(node) || this.#home.trust.blocked.includes(node);
+    this.hasExcludedAll ||= this.#endorsed.every(isExcluded);
   }
 
   /** `blocks` returns the blocks that bind this process. */

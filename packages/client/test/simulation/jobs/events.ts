@@ -4,6 +4,7 @@ export const JOB_EVENTS = {
   kill: 4,
   stop: 4,
   move: 2,
+  "move to a free machine": 2,
   "lost provider": 1,
   "silent provider": 2,
   drain: 1,

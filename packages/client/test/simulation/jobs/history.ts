@@ -43,6 +43,7 @@ class JobHistory {
   readonly #machine = new Machine();
   readonly #books: JobBooks;
   readonly #providers: SmallProvider[];
+  readonly #trust: Trust;
   readonly #terminal: Terminal;
   /** The names of the jobs that the user has tried to stop. */
   readonly #stopped = new Set<string>();
@@ -60,8 +61,8 @@ class JobHistory {
       onCopied: () => undefined,
       onDelivered: () => undefined,
     };
-    const trust = new Trust(around, providers, machine);
-    this.#terminal = new Terminal({ ...around, machine, providers, trust });
+    this.#trust = new Trust(around, providers, machine);
+    this.#terminal = new Terminal({ ...around, machine, providers, trust: this.#trust });
   }
 
   async play(): Promise<void> {
@@ -108,6 +109,7 @@ class JobHistory {
           return run.stop({ now: random.chance(0.3), patienceMs: PATIENCE_MS });
         }),
       move: () => this.#onJob("moves", (run) => run.move({ patienceMs: PATIENCE_MS })),
+      "move to a free machine": () => this.#moveWhenFree(),
       "lost provider": () => forAWhile(() => provider.lose(), set({ state: "up" })),
       "silent provider": () => forAWhile(set({ state: "away" }), set({ state: "up" })),
       drain: () => forAWhile(set({ drainAt: world.now + 30 }), set({ drainAt: undefined })),
@@ -123,6 +125,20 @@ class JobHistory {
     if (begun.length === 0) return;
     const { id, name } = this.#world.random.pick(begun.slice(-4));
     void this.#terminal.spawn(`${words} ${name}`, (dekuper) => work(dekuper.handle(id), name));
+  }
+
+  /** Waits until a job runs on an inherited lease while the other machine is free, which chance seldom hits. */
+  async #moveWhenFree(): Promise<void> {
+    const world = this.#world;
+    for (; !world.isCalm; await world.clock.delay(2_000)) {
+      const pods = this.#providers.flatMap(({ pods }) => [...pods.values()]);
+      const name = pods.find(({ job, isWorking }) => job > 1 && isWorking)?.round?.spec.name;
+      const id = this.#records().find((record) => record.name === name)?.id;
+      if (id === undefined || !this.#providers.some((provider) => provider.isFree())) continue;
+      return this.#terminal.spawn(`moves ${name}`, (dekuper) =>
+        dekuper.handle(id).move({ patienceMs: PATIENCE_MS }),
+      );
+    }
   }
 
   #submit(count: number): void {
@@ -171,7 +187,15 @@ class JobHistory {
       shown += cost;
       if (output && !this.#books.hasWritten(name, output))
         world.fail("no job is lost or mixed", `${name} has the result of another job.`);
-      if (!this.#stopped.has(name) && (end?.kind !== "succeeded" || output === undefined))
+      // A silent provider's lease may have been stopped from another machine, so it is not ordered again.
+      const isRightlyGivenUp =
+        !this.#books.hasStarted(name) &&
+        (end?.kind === "silent" || (end?.kind === "not-ordered" && this.#trust.hasExcludedAll));
+      if (
+        !this.#stopped.has(name) &&
+        !isRightlyGivenUp &&
+        (end?.kind !== "succeeded" || output === undefined)
+      )
         world.fail("no job is lost or mixed", `${name}: ${end?.words} ${JSON.stringify(retries)}`);
     }
     const paid = [...this.#chain.leases.values()].reduce((sum, lease) => sum + costOfLease(lease), 0n);

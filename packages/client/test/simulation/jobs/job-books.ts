@@ -19,6 +19,10 @@ export class JobBooks implements PodObserver {
     return this.#podsOf(name).some((pod) => pod.taskId === taskId && pod.job === round);
   }
 
+  hasStarted(name: string): boolean {
+    return this.#podsOf(name).length > 0;
+  }
+
   onStarted(pod: Pod): void {
     const world = this.#world;
     const name = pod.round?.spec.name ?? "";
