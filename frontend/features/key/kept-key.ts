@@ -8,7 +8,7 @@ import type { RecordFormat } from "@dekuper/client/internal/storage";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
 import { type Hex, isAddress, isHex, size } from "viem";
 import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";
-import { readText, storageKeysStartingWith } from "../storage/kept-text.ts";
+import { isPersisted, readText, storageKeysStartingWith } from "../storage/kept-text.ts";
 
 /** A spending key in the form in which this browser stores it. */
 export interface StoredKey {
@@ -89,11 +89,10 @@ export function storeCurrentKey(deployment: Deployment, key: StoredKey | undefin
   const before = readKey(deployment);
   if (before !== undefined) {
     addToKeyring(deployment, before);
-    const isStored = (name: string) => storageKeysStartingWith(name).includes(name);
     if (
       before.secret !== key?.secret &&
-      isStored(slot) &&
-      !isStored(keyringEntryName(deployment, before.secret))
+      isPersisted(slot) &&
+      !isPersisted(keyringEntryName(deployment, before.secret))
     )
       throw new DekuperError(
         "DISK_FULL",

@@ -27,12 +27,19 @@ export function storeText(slot: string, text: string | undefined): boolean {
   }
 }
 
+/** Lists the slots that `readText` finds, also those that are only in memory. */
 export function storageKeysStartingWith(prefix: string): string[] {
-  const slots = new Set(memoryFallback.keys());
-  try {
-    for (const slot of Object.keys(localStorage)) slots.add(slot);
-  } catch {
-    // storage is blocked
-  }
+  const slots = new Set([...memoryFallback.keys(), ...persistedSlots()]);
   return [...slots].filter((slot) => slot.startsWith(prefix));
+}
+
+/** Tells whether a slot still has a value after a reload. */
+export const isPersisted = (slot: string): boolean => persistedSlots().includes(slot);
+
+function persistedSlots(): string[] {
+  try {
+    return Object.keys(localStorage);
+  } catch {
+    return []; // storage is blocked
+  }
 }

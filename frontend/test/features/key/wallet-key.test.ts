@@ -7,16 +7,9 @@ import type { MarketWallet } from "../../../../packages/client/src/chain/network
 import type { SpendingKey } from "../../../../packages/client/src/model/keys.ts";
 import { storeCurrentKey } from "../../../features/key/kept-key.ts";
 import { deriveKeyFromWallet } from "../../../features/key/wallet-key.ts";
+import "../local-storage.ts";
 
-const storage: Record<string, unknown> = {
-  getItem: (name: string) => storage[name],
-  setItem: (name: string, text: string) => Reflect.set(storage, name, text),
-  removeItem: (name: string) => delete storage[name],
-};
-Object.defineProperties(globalThis, {
-  localStorage: { value: storage },
-  location: { value: { origin: "https://app.example.org" } },
-});
+Object.defineProperty(globalThis, "location", { value: { origin: "https://app.example.org" } });
 
 /** A market without marks, in which the first two accounts that are read have money and gas. */
 function aMarket(): Market {
