@@ -27,15 +27,14 @@ async function admitAt(
   accounts: readonly Address[],
 ): Promise<void> {
   const file = join(nodeDir, "node.yaml");
-  const config: { consumers: Address[] } = JSON.parse(readFileSync(file, "utf8"));
-  const added = accounts.filter((account) => !config.consumers.includes(account));
+  const config: { consumers?: Address[] } = JSON.parse(readFileSync(file, "utf8"));
+  const { consumers } = config;
+  if (consumers === undefined) return; // the node serves everyone
+  const added = accounts.filter((account) => !consumers.includes(account));
   const daemon = state.require().processes.find((process) => process.name === `${name} daemon`);
   if (added.length === 0 || daemon === undefined) return;
   const logOffset = readFileSync(daemon.logFile).length;
-  writePrivateFile(
-    file,
-    `${JSON.stringify({ ...config, consumers: [...config.consumers, ...added] }, null, 2)}\n`,
-  );
+  writePrivateFile(file, `${JSON.stringify({ ...config, consumers: [...consumers, ...added] }, null, 2)}\n`);
   const hasReloaded = async () =>
     !isAlive(daemon.identity) || readFileSync(daemon.logFile).includes("settings-changed", logOffset);
   await untilReady(daemon, hasReloaded, { timeoutMs: RELOAD_TIMEOUT_MS });

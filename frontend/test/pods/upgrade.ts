@@ -1,21 +1,36 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { staticSite } from "../../../devnet/market/src/static-site.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { dappFolder } from "../../../packages/provision/src/app.ts";
 import { root } from "../../../test/lib/run-suite.ts";
 import { whyMissing } from "../../../test/releases/history.ts";
 import { openReleasedMarket } from "../../../test/releases/released-market.ts";
 import { firstRelease } from "../../../test/releases/releases.ts";
-import { versionOf } from "../../../test/releases/version.ts";
+import { type Version, versionOf } from "../../../test/releases/version.ts";
 import { chooseStart } from "../form-page.ts";
 import { button, download, endOfRun, field, openPage, openTab, orderRun, runDraft } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 import { serveReleasedApp, serveWithNext } from "./released-app.ts";
 
 const skip = await whyMissing(firstRelease);
+
+/** The daemon of 0.1.0 refuses the setting `consumers`, which a light market writes, so this command removes it first. */
+function withoutConsumers(release: Version): Version {
+  const command = join(scratchFolder(), "dekuper.mjs");
+  writeFileSync(
+    command,
+    `import { readFileSync, writeFileSync } from "node:fs";
+const file = process.argv.at(-1);
+writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), consumers: undefined }));
+await import(${JSON.stringify(release.command)});`,
+  );
+  return { ...release, command };
+}
 
 export function describeUpgrade({ network, visitor }: AppMarket): void {
   it("next start serves the app as it did in release 0.1.0", async () => {
@@ -28,7 +43,8 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
 
   describe("a browser profile of release 0.1.0", { skip }, () => {
     it("keeps key, theme, drafts, runs and results", async (t) => {
-      const upgrading = await openReleasedMarket(await versionOf(firstRelease), { providers: 1 });
+      const released = withoutConsumers(await versionOf(firstRelease));
+      const upgrading = await openReleasedMarket(released, { providers: 1 });
       await using market = upgrading.network;
       await using user = await visitor();
       const { privateKey: burnerKey } = await market.account();
