@@ -48,7 +48,10 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
       await using market = upgrading.network;
       await using user = await visitor();
       const { privateKey: burnerKey } = await market.account();
-      await using old = await serveReleasedApp({ ...market.record.network, burnerKey });
+      const { network } = market.record;
+      // The form offers PyTorch only with this image, and that draft never runs.
+      const images = { ...network.images, torch: network.images.busybox };
+      await using old = await serveReleasedApp({ ...network, images, burnerKey });
       const { page } = user;
       const { url } = old;
       await page.goto(`${url}/submit`);
