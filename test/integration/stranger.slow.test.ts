@@ -300,6 +300,7 @@ describe("without its endorsement, that node gets no request", () => {
   describe("when a provider is lost", { concurrency: true }, () => {
     const itAfterLoss = sharingFault(() => loseProvider(network, cheapest));
     const MANAGED = { ...SECRET, budget: 2 };
+    before(() => until("the end of the drain", async () => (await fetch(`${cheapest.statusUrl}/readyz`)).ok));
 
     itAfterLoss("and the background supervisor replaces it", async (strike) => {
       const user = await aUser();
