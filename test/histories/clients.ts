@@ -30,7 +30,7 @@ export interface Client extends AsyncDisposable {
   deleteProject(): Promise<void>;
   /** Waits until it has a copy of the file `starts`. */
   untilCopied(): Promise<void>;
-  /** Waits for the end. Returns its label, and the file `starts`. */
+  /** Waits for the end. Returns its kind, and the file `starts`. */
   result(): Promise<[end: string | undefined, starts: string]>;
 }
 
@@ -98,7 +98,7 @@ export class Command extends NodeClient implements Client {
     const code = await this.#follower?.ended;
     const { end } = await this.#ask("show");
     assert.equal(code === 0, end?.kind === "succeeded", this.#follower?.stderr());
-    return [end?.label, this.starts()];
+    return [end?.kind, this.starts()];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -139,7 +139,7 @@ export class Sdk extends NodeClient implements Client {
   }
 
   async result(): ReturnType<Client["result"]> {
-    return [(await this.#run.result()).end.label, this.starts()];
+    return [(await this.#run.result()).end.kind, this.starts()];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -188,7 +188,7 @@ export class Python extends NodeClient implements Client {
 
   async result(): ReturnType<Client["result"]> {
     assert.equal((await this.#waiting?.ended) ?? 0, 0, this.#waiting?.stderr());
-    return [(await this.#call("wait(check=False)")).end?.label, this.starts()];
+    return [(await this.#call("wait(check=False)")).end?.kind, this.starts()];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -78,8 +78,8 @@ async function openClients(t: TestContext) {
         inPod(client, "(trap '' HUP; sleep 1; touch /tmp/.dekuper-go) >/dev/null 2>&1 &"),
       );
     },
-    async ended(label: string, starts: string, last = "ended"): Promise<void> {
-      await agree((client) => client.result(), [label, starts]);
+    async ended(kind: string, starts: string, last = "ended"): Promise<void> {
+      await agree((client) => client.result(), [kind, starts]);
       await phase(last);
     },
     /** Checks on the chain that nothing is paid any more, and at which providers the orders were. */
@@ -109,7 +109,7 @@ describe("the command, the SDK, Python and the app", () => {
     }
     await clients.running(1);
     await clients.letGo();
-    await clients.ended("done", "start 1\n");
+    await clients.ended("succeeded", "start 1\n");
     await clients.paid(cheap);
   });
 
@@ -126,7 +126,7 @@ describe("the command, the SDK, Python and the app", () => {
     await clients.all((client) => client.run(TASK, { resume: true }));
     await clients.running(2);
     await clients.letGo();
-    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.ended("succeeded", "start 1\nstart 2\n");
     await clients.paid(cheap, cheap);
   });
 
@@ -138,7 +138,7 @@ describe("the command, the SDK, Python and the app", () => {
       await clients.all((client) => client.run({ ...TASK, command, keep: "10m" }));
       await clients.running(1);
       await clients.letGo();
-      await clients.ended("done", `start 1\n${round}\n`, "warm");
+      await clients.ended("succeeded", `start 1\n${round}\n`, "warm");
     }
     await clients.all((client) => client.stop());
     await clients.phase("ended");
@@ -160,7 +160,7 @@ describe("the command, the SDK, Python and the app", () => {
     await clients.running(2);
     await clients.agree(async (client) => ((await ordersOf(client))[0]?.order.duration ?? 0) > 3600, true);
     await clients.letGo();
-    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.ended("succeeded", "start 1\nstart 2\n");
     await clients.paid(cheap, dear);
   });
 
@@ -178,7 +178,7 @@ describe("the command, the SDK, Python and the app", () => {
     }
     await clients.running(2);
     await clients.letGo();
-    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.ended("succeeded", "start 1\nstart 2\n");
     await clients.paid(cheap, dear);
   });
 });
