@@ -4,13 +4,13 @@ import { chmodSync, existsSync, lstatSync, readFileSync, realpathSync, rmSync } 
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 import { SLICE } from "@dekuper/kubernetes";
 import { shellQuote } from "@dekuper/protocol";
+import { isAlive, lockHolder, terminate } from "@dekuper/protocol/host";
 import {
   WORKSTATION_UNIT,
   type WorkstationFiles,
   workstationFiles,
   writePrivateFile,
 } from "../../../cli/src/plugin-api.ts";
-import { ProcessFile } from "../service/process-file.ts";
 import { dekuperCommand, inheritedEnv, Service } from "../service/service.ts";
 import type { Unit } from "../service/unit.ts";
 import { otherWriters } from "./machine.ts";
@@ -57,7 +57,8 @@ export function rootPath({ PATH = "" }: NodeJS.ProcessEnv): string {
 /** Also stops a `dekuper node serve` that somebody started by hand. */
 export async function stopService(env: NodeJS.ProcessEnv): Promise<void> {
   await serviceOf(env).stop();
-  await new ProcessFile(serviceLockOf(workstationFiles(env))).stop(STOP_TIMEOUT_MS);
+  const holder = lockHolder(serviceLockOf(workstationFiles(env)));
+  if (holder !== undefined) await terminate(holder.pid, () => isAlive(holder), STOP_TIMEOUT_MS);
 }
 
 const commandPath = (env: NodeJS.ProcessEnv): string =>
