@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { zeroAddress } from "viem";
 import { generatePrivateKey } from "viem/accounts";
+import { aNetwork } from "../../../../packages/client/test/builders.ts";
 import { currentKeyEntryName, storeCurrentKey } from "../../../features/key/kept-key.ts";
 import { storage } from "../local-storage.ts";
 
 it("keeps the only stored copy of a key if the browser has no room for another", (t) => {
-  const deployment = { chainId: 2, taskRegistry: zeroAddress };
+  const { deployment } = aNetwork();
   const slot = currentKeyEntryName(deployment);
   const stored = JSON.stringify({ secret: generatePrivateKey(), isSafe: true });
   storage.setItem(slot, stored);
