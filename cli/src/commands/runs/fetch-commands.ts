@@ -12,7 +12,7 @@ export const fetchCommand: CommandDefinition = {
     ["--earlier", "download what was saved before a restart, a move or --resume instead"],
     ["--newer", "download the files that no restart takes instead, such as half of a save"],
   ],
-  more: "A path is a file, a folder or a quoted pattern in the result's output, such as scores.json or 'plots/*.png'. These files may go into a folder that exists, but never replace a file there.",
+  more: "A path is a file, a folder or a quoted pattern in the result's output, such as scores.json or 'plots/*.png'. These files go to ./NAME-ID-files or into a folder that may exist, but never replace a file there.",
   load: async () => (await import("./fetch.ts")).fetch,
 };
 

@@ -10,7 +10,8 @@ import {
   type SomeFilesOptions,
 } from "@dekuper/client/internal/results";
 import { formatPathList } from "@dekuper/client/internal/runs";
-import { plainFolderSink } from "@dekuper/client/node/internal/results";
+import { keepOutOfProject, plainFolderSink } from "@dekuper/client/node/internal/results";
+import { resultName } from "@dekuper/client/node/internal/storage";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult } from "../../context/handler.ts";
 import type { Session } from "../../context/session.ts";
@@ -45,13 +46,17 @@ function download(
 export async function fetchPaths(
   context: CommandContext,
   source: Source,
-  {
-    paths,
-    to,
-    checkpoint,
-  }: { readonly paths: readonly string[]; readonly to: string; readonly checkpoint: Checkpoint },
+  request: {
+    readonly paths: readonly string[];
+    readonly to: string | undefined;
+    readonly checkpoint: Checkpoint;
+  },
 ): Promise<CommandResult & { readonly json: object }> {
-  const fetched = await download(context, source, plainFolderSink(to, { paths }), checkpoint);
+  const { paths, checkpoint, to = `${resultName(source.run)}-files` } = request;
+  // A folder that the user names may be meant as the next run's input.
+  const fetched = await download(context, source, plainFolderSink(to, { paths }), checkpoint).finally(
+    () => request.to ?? keepOutOfProject(to),
+  );
   const { files, isSigned, unfinished, older } = fetched;
   return {
     json: { path: resolve(to), files, isSigned, unfinished, older, skipped: skippedJson(fetched) },

@@ -56,7 +56,7 @@ const fetchRun: Handler<{
   const { run, session } = await findLaunchedRun(context, text);
   if (paths.length > 0) {
     const from = previous ? "previous" : checkpoint ? "newest" : undefined;
-    const request = { paths, to: to ?? `${resultName(run)}-files`, checkpoint: from } as const;
+    const request = { paths, to, checkpoint: from } as const;
     const fetched = await fetchPaths(context, { run, session }, request);
     return { ...fetched, json: { ...runIdentityJson(run), ...fetched.json } };
   }

@@ -1,5 +1,5 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { METADATA_FOLDER, PRIVATE_PREFIX, RECEIPT_PATH, RECORD_PREFIX } from "../data/sink.ts";
 import { findGitRoot } from "./inputs/git-settings.ts";
@@ -22,9 +22,15 @@ const EARLIER_RULES: readonly string[] = [RELEASED_RULES, LATER_RULES];
 const RULES = `${LATER_RULES}/${RECORD_PREFIX}\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
-export async function hideFromGit(folder: string): Promise<void> {
+export async function hideFromGit(folder: string, rules = RULES): Promise<void> {
   if ((await findGitRoot(folder)) === undefined) return;
-  await writeFile(join(folder, GIT_IGNORE), RULES, { flag: "wx" }).catch(() => undefined);
+  await writeFile(join(folder, GIT_IGNORE), rules, { flag: "wx" }).catch(() => undefined);
+}
+
+/** Keeps a folder of fetched files out of git and, like a result folder, out of the project's uploads. A missing one stays missing. */
+export async function keepOutOfProject(folder: string): Promise<void> {
+  await mkdir(join(folder, METADATA_FOLDER)).catch(() => undefined);
+  await hideFromGit(folder, "# Files of a run of Dekuper. To commit them, delete this file.\n*\n");
 }
 
 /** Replaces the rules of an earlier release, under which git would offer `private/` or `record/` for a commit. */

@@ -1,3 +1,4 @@
+export { keepOutOfProject } from "../git-ignore.ts";
 export { ensureHubRepository } from "../hub-results.ts";
 export { plainFolderSink } from "../plain-folder-sink.ts";
 export { openWithReceipt } from "../receipt-files.ts";
