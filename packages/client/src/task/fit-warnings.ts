@@ -50,7 +50,7 @@ export function fitWarnings(
     const paid = Number(excess.gpus.toFixed(2));
     const charge =
       gpus === 0
-        ? `gets no GPU, but blocks and pays for ${paid} at ${provider}`
+        ? `gets no GPU, but blocks and pays for ${paid} GPUs at ${provider}`
         : `pays for ${paid} GPUs at ${provider}, not ${gpus}`;
     // A recipe sizes the worker for its model, which may not fit into less.
     const advice =
