@@ -39,8 +39,11 @@ export class App implements Client {
     if (resume) await button(page, "Resume").click();
     else await openDraft(page, this.#url, task as SmallTask);
     await button(page, /^(Wait, then run|Run) for/).click();
-    if (isWarm) await button(page, PAY).click();
-    await page.waitForURL(/\/runs\//).catch(async (cause: unknown) => {
+    const order = async (): Promise<void> => {
+      if (isWarm) await button(page, PAY).click();
+      await page.waitForURL(/\/runs\//);
+    };
+    await order().catch(async (cause: unknown) => {
       throw new Error(await page.locator("body").innerText(), { cause });
     });
   }
