@@ -36,6 +36,10 @@ export class App implements Client {
   async run(task: object, { resume = false } = {}): Promise<void> {
     const page = this.#page;
     const isWarm = (await this.phase()) === "warm";
+    // The next run deletes these at the provider, so the app reuses a machine only once they are saved.
+    if (isWarm)
+      for (const name of [/^Download the result/, /^Download the final checkpoint/])
+        await download(page, name);
     if (resume) await button(page, "Resume").click();
     else await openDraft(page, this.#url, task as SmallTask);
     await button(page, /^(Wait, then run|Run) for/).click();
