@@ -76,6 +76,8 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
   };
   const dekuper = (args: readonly string[], cwd?: string) =>
     run(`dekuper ${args[0]} ${args[1]}`, process.execPath, [join(root, "cli/bin/dekuper.mjs"), ...args], cwd);
+  /** The GPU may still be in use while the previous run's pod is removed. */
+  const launch = (args: readonly string[], cwd: string) => dekuper([...args, "--yes", "--wait"], cwd);
   /** A step that throws ends the test. */
   const step = async (name: string, work: () => Promise<boolean>) => {
     signal.throwIfAborted();
@@ -111,17 +113,17 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
     );
     await step("run", async () => {
       const task = writeTask(join(folder, "task"), test);
-      return (await dekuper(["run", "task.yaml", "--yes"], task)).isOk;
+      return (await launch(["run", "task.yaml"], task)).isOk;
     });
     if (test.device === "cpu") for (const name of programs) results.set(name, "skipped");
-    else for (const { file } of tasks) await dekuper(["run", file, "--yes"], project);
+    else for (const { file } of tasks) await launch(["run", file], project);
     await step("tune", async () => {
-      const { isOk, text } = await dekuper([...writeShortTune(project), "--yes"], project);
+      const { isOk, text } = await launch(writeShortTune(project), project);
       return isOk && (test.device === "cpu" || text.includes("on 1x GPU"));
     });
     const runExample = async (to: string): Promise<boolean> => {
-      const flags = ["--gpu", "1", "--env", "STEPS=10", "--rebuild", "--to", to, "--yes"];
-      const { isOk } = await dekuper(["run", join(root, "examples/fine-tune/task.yaml"), ...flags], folder);
+      const flags = ["--gpu", "1", "--env", "STEPS=10", "--rebuild", "--to", to];
+      const { isOk } = await launch(["run", join(root, "examples/fine-tune/task.yaml"), ...flags], folder);
       return isOk && existsSync(join(folder, to, "output/adapter/adapter_model.safetensors"));
     };
     await step("example", () => runExample("as-root"));
