@@ -159,7 +159,8 @@ it("a lab shares two workstations, and has everything after a power cut", {
     await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
     const [list = "", ...more] = next("The founder");
     assert.match(await founder.run(list), /student.*gpu2.*gpu3/);
-    for (const line of more) await founder.run(line);
+    await founder.run("echo a long enough password > password");
+    for (const line of more) await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
     const books = async () => {
       const { members, nodes } = await founder.json("market members");
       return JSON.stringify([members, nodes], ["name", "address", "balance", "spent", "earned"]);
@@ -194,9 +195,7 @@ it("a lab shares two workstations, and has everything after a power cut", {
   await step("a removed member keeps credits and results, and cannot launch", async () => {
     await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
     const { free } = await member.json("account show");
-    await founder.run("echo a long enough password > password");
-    for (const line of next("The founder"))
-      await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
+    for (const line of next("The founder")) await founder.run(line);
     await until("a refusal", async () => /member/.test(await member.run("dekuper plan -- true || true")));
     assert.match(await member.run(`! ${train}`), /member/);
     await member.run(`dekuper fetch ${moved} --to ../again`);
