@@ -1,8 +1,11 @@
 import { randomInt } from "node:crypto";
 import { createServer, type ListenOptions, type Server } from "node:net";
 
-/** Ports below the ephemeral range, so that no outgoing connection takes a port before its server listens. */
-const PORTS = { first: 10_000, last: 32_000 } as const;
+/**
+ * Ports below the ephemeral range, so that no outgoing connection takes a port before its server listens, and above 10080, the
+ * last one that `fetch` and browsers refuse.
+ */
+const PORTS = { first: 10_081, last: 32_000 } as const;
 let lastPort = randomInt(PORTS.first, PORTS.last);
 
 /** Finds a free TCP port of loopback, another one each time. */
