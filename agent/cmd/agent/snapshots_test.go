@@ -70,7 +70,8 @@ func TestExitDuringSaveIsReportedAndChangesNoFile(t *testing.T) {
 
 func TestSmallerSaveOnSigtermIsFinishedDespiteOpenLog(t *testing.T) {
 	p := startPod(t)
-	p.start(1, "exec 6>output/any; echo begun >&6; trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saveScript, nil)
+	// A write right after the signal could be that of a dying process, between two files of a save.
+	p.start(1, "exec 6>output/any; echo begun >&6; trap 'sleep 0.5; echo last >checkpoint/last.pt; exit 143' TERM\n"+saveScript, nil)
 	p.awaitStep("saved")
 	p.stop()
 	p.end()

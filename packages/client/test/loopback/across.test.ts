@@ -181,8 +181,11 @@ describe("a run at several providers", () => {
 
   it("orders a replacement again, with all its time, if its first order was saved and never mined", async () => {
     const store = memoryRuns();
-    const run = await start("", store);
-    const options = { market, links, key, store, run, task: await prepare("", run.spec.salt) };
+    // The default budget has room for Bea only if Ada has not earned a second.
+    const more = "budget: 100 dUSD\n";
+    const run = await start(more, store);
+    const options = { market, links, key, store, run, task: await prepare(more, run.spec.salt) };
+    await chain.pass(2);
     await ada.operator.complete(run.taskId);
     const createTask = () => Promise.reject(new DekuperError("INSUFFICIENT_GAS", "No coin."));
     await rejects(replaceRun({ ...options, market: { ...market, createTask } }), /No coin/);
