@@ -66,6 +66,11 @@ async function serveHub() {
     return { private: true, commitOid: "1".repeat(40) };
   };
   const server = createServer(async (request, response) => {
+    // The base model is public, and a command asks no other hub than this one about it.
+    if (request.url?.startsWith("/api/models/HuggingFaceTB/")) {
+      const real = await fetch(`https://huggingface.co${request.url}`);
+      return response.writeHead(real.status, { "content-type": "application/json" }).end(await real.text());
+    }
     const found = answer(request.url ?? "", await text(request));
     response
       .writeHead(found ? 200 : 404, { "content-type": "application/json" })

@@ -162,9 +162,15 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     t.diagnostic(`accuracy of the majority label, before, the linear head and after: ${scores.join(", ")}`);
     const [majority = 100, before = 100, head = 0, tuned = 0] = scores.map(Number.parseFloat);
     assert.ok(Math.min(head, tuned) > Math.max(majority, before) + 20);
-    await model.getByText(/a linear head on the frozen model.* scored best on 10 validation rows/).waitFor();
+    const choice = await model
+      .getByText(/a linear head on the frozen model.* scored best on 10 validation rows/)
+      .innerText();
+    const deliveredStep = /checkpoint of step (\d+)/.exec(choice)?.[1] ?? 0;
     const curve = model.getByRole("slider", { name: "Validation accuracy, by step" });
-    assert.match((await curve.getAttribute("aria-valuetext")) ?? "", / at step 0$/);
+    assert.match(
+      (await curve.getAttribute("aria-valuetext")) ?? "",
+      new RegExp(` at step ${deliveredStep}$`),
+    );
     assert.match(await model.innerText(), /The model improved.*pipeline\("text-classification"/s);
     const sample = await model
       .getByRole("table", { name: "Sample answers" })
