@@ -135,6 +135,22 @@ func TestAStopLetsEachProcessSaveOnTheSignalThatItHandles(t *testing.T) {
 	}
 }
 
+// A shell that gets no CPU acts on its signals late, and its death must not hang up on the job in between.
+func TestAJobSavesThoughItsShellIsStarved(t *testing.T) {
+	p := startPod(t)
+	p.writeTrainer()
+	script := `cd input; timeout 1h python3 train.py "os.sched_setscheduler($$, os.SCHED_IDLE, os.sched_param(0))" && echo evaluated`
+	const attempts = 20
+	for attempt := 1; attempt <= attempts; attempt++ {
+		p.start(attempt, script, nil)
+		p.waitForFile("ready")
+		must(t, os.Remove(p.root.Output()+"/ready"))
+		p.stop()
+		p.end()
+	}
+	equal(t, "saves", strings.Count(p.log(), savedOn("SIGINT")), attempts)
+}
+
 func TestDeathByTheAgentsSigintHasTheExitCodeOfAStop(t *testing.T) {
 	p := startPod(t)
 	p.startTrainer(`exec python3 -c 'import time; open("../output/ready", "w").write("!"); time.sleep(600)'`, nil)

@@ -53,7 +53,7 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 	if err != nil {
 		return userland.NotStarted
 	}
-	signals := newEnding(process, order, f.log)
+	signals := newEnding(process, order, f.log, &f.pauses)
 	if order.IsTask {
 		f.taskEnding.Store(signals)
 	}

@@ -45,6 +45,8 @@ type ending struct {
 	isUrgent         atomic.Bool
 	chosen           Signal
 	log              io.Writer
+	// pauses keeps a snapshot from stopping or continuing processes while it is locked.
+	pauses sync.Locker
 	// hasCutSave is true if the command was killed while it was writing a save, or had stalled in one.
 	hasCutSave atomic.Bool
 	// hasLostPeer is true if the command ends because another worker has failed.
@@ -73,8 +75,8 @@ type waitingDelivery struct {
 	clearedAt time.Time
 }
 
-func newEnding(group int, order Order, log io.Writer) *ending {
-	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log}
+func newEnding(group int, order Order, log io.Writer, pauses sync.Locker) *ending {
+	e := &ending{group: group, grace: time.Duration(order.GraceSeconds) * time.Second, chosen: order.Signal, log: log, pauses: pauses}
 	e.saveLimit = max(e.grace, time.Duration(order.SaveSeconds)*time.Second)
 	e.saving.readCounters = countAllWrites
 	e.save = SaveWatch{read: func() writeCounters { return countWritesOf(group) }, pause: min(2*e.grace, saveStallTimeout)}
@@ -244,7 +246,13 @@ func (e *ending) observeCommand() (all []*observed, groups []int) {
 
 // whileStopped makes and begins a plan while the command's groups are stopped, so that no process forks or sees
 // another one die before it has its own signal.
+//
+// When a job's shell dies, the kernel sends SIGHUP to the job's group if any of its members is stopped. So a job is
+// never suspended, and it continues before its shell is signalled: a process that has yet to act on its SIGSTOP dies
+// of SIGTERM at once.
 func (e *ending) whileStopped(decide func(all []*observed, groups []int) []delivery) {
+	e.pauses.Lock()
+	defer e.pauses.Unlock()
 	all, groups := e.observeCommand()
 	staysStopped := map[int]bool{}
 	for _, p := range all {
@@ -259,21 +267,27 @@ func (e *ending) whileStopped(decide func(all []*observed, groups []int) []deliv
 		_ = syscall.Kill(-group, syscall.SIGSTOP)
 	}
 	all, _ = e.observeCommand()
+	due := map[int][]delivery{} // By group.
 	for _, next := range decide(all, groups) {
 		e.hasInterrupted = e.hasInterrupted || next.signal == syscall.SIGINT
-		// When a job's shell dies, the kernel sends SIGHUP to the job's group if any of its members is stopped.
 		if next.suspends && !slices.Contains(groups[1:], next.to.groupID) {
 			staysStopped[next.to.pid] = true
 			_ = syscall.Kill(next.to.pid, syscall.SIGSTOP)
 		}
-		if len(next.after) > 0 {
+		switch {
+		case len(next.after) > 0:
 			e.waiting = append(e.waiting, &waitingDelivery{delivery: next})
-		} else {
+		case slices.Contains(groups, next.to.groupID):
+			due[next.to.groupID] = append(due[next.to.groupID], next)
+		default:
 			_ = syscall.Kill(next.to.pid, next.signal)
 		}
 	}
 	stopped := listProcesses()
 	for _, group := range slices.Backward(groups) {
+		for _, next := range due[group] {
+			_ = syscall.Kill(next.to.pid, next.signal)
+		}
 		for _, proc := range stopped {
 			if proc.groupID == group && !staysStopped[proc.pid] {
 				_ = syscall.Kill(proc.pid, syscall.SIGCONT)

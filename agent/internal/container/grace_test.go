@@ -28,7 +28,7 @@ func runAndTerminate(t *testing.T, name, script string) string {
 	defer syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
 	_, _ = bufio.NewReader(out).ReadString('\n')
 	go command.Wait()
-	newEnding(command.Process.Pid, Order{IsTask: true, GraceSeconds: 3600}, io.Discard).end()
+	newEnding(command.Process.Pid, Order{IsTask: true, GraceSeconds: 3600}, io.Discard, &pauses{}).end()
 	saved, _ := os.ReadFile(filepath.Join(dir, "saved"))
 	return strings.TrimSpace(string(saved))
 }
@@ -64,7 +64,7 @@ func TestASaveStallsOnlyWhenNothingHasBeenWrittenForTwoMinutes(t *testing.T) {
 
 func TestTheLogNamesAStalledSaveAsTheCauseOfAKill(t *testing.T) {
 	var log strings.Builder
-	e := newEnding(syscall.Getpgrp(), Order{IsTask: true, GraceSeconds: 3600}, &log)
+	e := newEnding(syscall.Getpgrp(), Order{IsTask: true, GraceSeconds: 3600}, &log, &pauses{})
 	now := time.Now()
 	e.startedAt, e.saving.checkedAt, e.saving.progressedAt = now, now.Add(time.Hour), now.Add(-saveStallTimeout-time.Second)
 	e.announceKill()
