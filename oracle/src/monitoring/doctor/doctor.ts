@@ -4,7 +4,7 @@
  * for a provider, and `testCluster` runs the subset that the daemon needs before it sells.
  */
 
-import { type Isolation, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, type Isolation } from "@dekuper/protocol";
 import { PROBE_OPERATOR_ADDRESS } from "../../cluster/abilities.ts";
 import { asDekuperError } from "../../cluster/api/api-errors.ts";
 import { reloadingKubeconfig } from "../../cluster/api/kubeconfig.ts";
@@ -36,7 +36,7 @@ export { PROBE_OPERATOR_ADDRESS };
 
 /** The total memory needed by the pods of the daemon's cluster test. */
 const TEST_PODS_MEMORY_MIB = 256;
-/** The doctor's overall timeout, as a multiple of the timeout for starting one pod. */
+/** The doctor's overall timeout, as a multiple of the timeout for starting one pod or for one call, whichever is longer. */
 const TOTAL_TIMEOUT_FACTOR = 6;
 const SLOW_TEST_TIMEOUT_MS = 3_600_000;
 
@@ -132,15 +132,25 @@ export async function withCluster<Result>(
   { kubeconfig, callSeconds = 15, startSeconds = 60, newTimeLimit, signal: given }: DoctorOptions,
   work: (api: KubernetesApi, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  const signal = AbortSignal.any([
-    ...(given ? [given] : []),
-    AbortSignal.timeout(newTimeLimit ? SLOW_TEST_TIMEOUT_MS : TOTAL_TIMEOUT_FACTOR * startSeconds * 1000),
-  ]);
+  const limitMs = newTimeLimit
+    ? SLOW_TEST_TIMEOUT_MS
+    : TOTAL_TIMEOUT_FACTOR * Math.max(startSeconds, callSeconds) * 1000;
+  const limit = AbortSignal.timeout(limitMs);
+  const signal = AbortSignal.any([...(given ? [given] : []), limit]);
   const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), callSeconds * 1000);
   try {
     return await work(api, signal);
   } catch (error) {
-    throw isDekuperError(error) || signal.aborted ? error : asDekuperError(error, "be tested");
+    if (given?.aborted) throw error;
+    if (!limit.aborted) throw asDekuperError(error, "be tested");
+    throw new DekuperError(
+      "CLUSTER_UNREACHABLE",
+      `The cluster's tests did not end within ${limitMs / 1000} s.`,
+      {
+        hint: "Its API server or its machines may be overloaded. Check `kubectl get nodes`, and try again.",
+        cause: error,
+      },
+    );
   }
 }
 
