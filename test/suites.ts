@@ -174,7 +174,7 @@ const inGo: readonly Suite[] = [
   // The linters and the race tests run vet, which on a new machine analyses the whole standard library.
   { ...goTests("programs in pods", "-vet=off"), needs: ["go"] },
   {
-    ...goTests("data races in pods", "-race"),
+    ...goTests("data races in pods", "-race", "-short"),
     tier: "slow",
     needs: ["go", "gcc"],
     env: { CGO_ENABLED: "1" },

@@ -80,7 +80,13 @@ describeBeside("a task that uses all available resources", { concurrency: true }
     }
     await assertUnharmed();
     await using restarted = await openDriver({ node: own.node }); // it connects while the bomb goes on
-    await restarted.stopMain(lease, soon());
+    // The driver waits only 10 s for a connection, and the daemon tries again after such an error.
+    const isStopSent = () =>
+      restarted.stopMain(lease, soon()).then(
+        () => true,
+        (error) => (error.code === "CLUSTER_UNREACHABLE" ? false : Promise.reject(error)),
+      );
+    await eventually(isStopSent, "the agent takes the stop");
     const { end } = await untilStage(restarted, lease, "ended");
     assert.notEqual(end?.exitCode, 0);
     assert.equal((await folderOf(restarted, lease)).files.get("kept")?.toString(), "kept\n");

@@ -303,8 +303,12 @@ func TestAPortWhoseQueueIsFullKeepsConnectionsWaiting(t *testing.T) {
 func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 	_, b := startPair(t)
 	port := listen(t, 0)
+	connections := 200
+	if testing.Short() { // The race detector makes handshakes five times as costly, and all share one time limit.
+		connections = 70
+	}
 	done := make(chan error)
-	for at := range 200 {
+	for at := range connections {
 		go func() {
 			conn, err := b.connect(1, 0, port)
 			if err == nil {
@@ -323,7 +327,7 @@ func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 			done <- err
 		}()
 	}
-	for range 200 {
+	for range connections {
 		must(t, <-done)
 	}
 }
