@@ -25,9 +25,12 @@ async function play(seed: number) {
   await using market = await TestMarket.open({ mode: "light", isolation: "processes", providers: 3 });
   const shared = scratchFolder({ starts: "", saves: "" });
   const linesOf = (name: string) => readFileSync(join(shared, name), "utf8").split("\n").slice(0, -1);
+  const history: string[] = [];
   const untilMore = (name: string, count: number) => {
     const wanted = linesOf(name).length + count;
-    return () => until(`${wanted} ${name} of seed ${seed}`, () => linesOf(name).length >= wanted);
+    const context = () => [...history, ...linesOf("starts"), run.command.tail()].join("\n");
+    return () =>
+      until(`${wanted} ${name} of seed ${seed}`, () => linesOf(name).length >= wanted, { context });
   };
   const { folder, COMMITS } = STYLES[seed % STYLES.length] ?? STYLES[0];
   const command = `SHARED=$(cat shared) DIR="${folder}" sh job.sh || exit 1`;
@@ -74,7 +77,7 @@ async function play(seed: number) {
     );
     await sleep(random(`before ${name}`) % 3_000);
     await fault();
-    console.log(`seed ${seed}: after ${name}, ${linesOf("starts").at(-1)}`);
+    history.push(`After ${name}: ${linesOf("starts").at(-1)}, with ${linesOf("saves").length} saves.`);
   }
   await untilMore("saves", 1)();
   writeFileSync(join(shared, "finish"), "");

@@ -3,6 +3,7 @@ package activity
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -326,4 +327,40 @@ func TestSigintDoesNotCompleteTheSaveThatItAborts(t *testing.T) {
 	s.save("model", completeZip, 1)
 	s.save("optimizer", completeZip, 0)
 	s.expectPhase("after the handler's own save", Finished, &CommandExit{GotSigint: true})
+}
+
+func TestALogThatIsReopenedJustAfterItsCreationIsNoSave(t *testing.T) {
+	for name, reopen := range map[string]func(s *fakeScript, path string){
+		"after a rename": func(s *fakeScript, path string) { s.recordRename(path, s.now) },
+		"to rewrite it":  func(s *fakeScript, path string) { os.Truncate(path, 0) },
+	} {
+		s := newFakeScript(t)
+		// The events of the file's creation arrive when its next writer has already begun.
+		log := s.create("log_rank0", "step,loss\n")
+		s.recordClose(log.Name(), s.now)
+		s.save("log_rank1", "step,loss\n", 0)
+		reopen(s, log.Name())
+		log.Seek(0, io.SeekEnd)
+		for range 3 {
+			for range 10 {
+				s.append(log, "1\n")
+				s.advanceClock(1)
+			}
+			s.save("model", completeZip, 1)
+		}
+		s.expectPhase(name, Calm, nil)
+		s.recordSigterm(s.now)
+		s.expectPhase(name+", at a stop", Calm, &CommandExit{})
+	}
+}
+
+func TestASlowShardJustAfterTheFirstOneIsNoLog(t *testing.T) {
+	s := newFakeScript(t)
+	s.save("shard-0", "tensors", 0)
+	shard := s.create("shard-1", "")
+	for range 10 {
+		s.append(shard, "t")
+		s.advanceClock(1)
+	}
+	s.expectPhase("while it grows", Saving, nil)
 }

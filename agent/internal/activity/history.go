@@ -130,14 +130,17 @@ type openFile struct {
 	baseline   sizeBaseline
 	// appendOffset is the file's size before the writer began to append. It is 0 for any other kind of write.
 	appendOffset int64
+	// wasJustCreated is true if the file's earlier writes only set it up. See history.hasJustCreated.
+	wasJustCreated bool
 }
 
 // seriesStats summarizes the writes to files whose paths differ only in their numbers. See SeriesOf.
 type seriesStats struct {
 	burstCounter
-	writeCount int
-	newestPath string
-	newestSize int64
+	firstWriteAt time.Time
+	writeCount   int
+	newestPath   string
+	newestSize   int64
 }
 
 // history records what a command has written during one attempt. All estimates are computed from it.
@@ -205,7 +208,7 @@ func (h *history) recordModify(path string, now time.Time) {
 			h.recordWrite(fileWrite{path: path, startedAt: now, endedAt: now})
 			return
 		}
-		file = &openFile{baseline: before.baselineForRewrite(now)}
+		file = &openFile{baseline: before.baselineForRewrite(now), wasJustCreated: h.hasJustCreated(path, now)}
 		if current.size >= file.baseline.size {
 			file.appendOffset = before.size
 		}
@@ -213,6 +216,15 @@ func (h *history) recordModify(path string, now time.Time) {
 	}
 	file.countWrite(now)
 	file.modifiedAt, h.modifiedAt = now, now
+}
+
+// hasJustCreated reports whether the command wrote this file a moment ago, and none of its series before that. Scripts
+// set up a log in this way before they open it for good.
+func (h *history) hasJustCreated(path string, now time.Time) bool {
+	series := h.series[SeriesOf(path)]
+	recent := h.saveWrites[max(0, len(h.saveWrites)-maxInspectedWrites):]
+	return series != nil && now.Sub(series.firstWriteAt) < maxRoutineGap &&
+		slices.ContainsFunc(recent, func(write fileWrite) bool { return write.path == path })
 }
 
 // recordClose handles a writer closing a file, and records the completed write unless the file is a log.
@@ -314,7 +326,7 @@ func (h *history) recordWrite(write fileWrite) {
 	write.printedAt = h.PrintedAt()
 	fileSeries := h.series[write.series]
 	if fileSeries == nil {
-		fileSeries = new(seriesStats)
+		fileSeries = &seriesStats{firstWriteAt: write.endedAt}
 		if len(h.series) < maxTrackedPaths {
 			h.series[write.series] = fileSeries
 		}

@@ -57,7 +57,7 @@ func (h *history) isLogLike(path string, file *openFile, now time.Time) bool {
 // earlier writes at irregular intervals.
 func (h *history) wasWrittenByEarlierSaves(path string, file *openFile) bool {
 	series := h.series[SeriesOf(path)]
-	if series == nil || series.newestSize == 0 {
+	if series == nil || series.newestSize == 0 || file.wasJustCreated {
 		return false
 	}
 	return file.appendOffset == 0 || (series.writeCount > 1 && !series.isSteady())
