@@ -364,3 +364,26 @@ func TestASlowShardJustAfterTheFirstOneIsNoLog(t *testing.T) {
 	}
 	s.expectPhase("while it grows", Saving, nil)
 }
+
+func TestAnOpenFileThatReplacesAnOldOneIsALogOnlyAfterARename(t *testing.T) {
+	for isSave, arrive := range map[bool]func(*history, string, time.Time){
+		false: (*history).recordRename, true: (*history).recordScannedFile,
+	} {
+		s := newFakeScript(t)
+		s.save("rows", "step,loss\n", 100)
+		file, err := os.OpenFile(filepath.Join(s.dir, "rows"), os.O_WRONLY|os.O_APPEND, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		delete(s.versions, file.Name())
+		arrive(s.history, file.Name(), s.now)
+		for range 30 {
+			s.append(file, "1\n")
+			s.advanceClock(1)
+		}
+		if got := len(s.filesBeingSaved(s.now)) > 0; got != isSave {
+			t.Errorf("is being saved: got %v, wanted %v", got, isSave)
+		}
+	}
+}

@@ -130,7 +130,7 @@ type openFile struct {
 	baseline   sizeBaseline
 	// appendOffset is the file's size before the writer began to append. It is 0 for any other kind of write.
 	appendOffset int64
-	// wasJustCreated is true if the file's earlier writes only set it up. See history.hasJustCreated.
+	// wasJustCreated is true if a rename or a first write has only just set the file up, so that it continues no save.
 	wasJustCreated bool
 }
 
@@ -269,6 +269,14 @@ func (h *history) recordClose(path string, now time.Time) {
 
 // recordRename handles a file that was moved to path.
 func (h *history) recordRename(path string, now time.Time) {
+	h.recordArrival(path, now)
+	if file := h.open[path]; file != nil {
+		file.wasJustCreated = true
+	}
+}
+
+// recordArrival handles a file that has appeared at path with its content.
+func (h *history) recordArrival(path string, now time.Time) {
 	if !h.mayBelongToSave(path) {
 		return
 	}
@@ -284,7 +292,7 @@ func (h *history) recordRename(path string, now time.Time) {
 
 // recordScannedFile handles a file that already existed in a new folder when the folder's watch was added.
 func (h *history) recordScannedFile(path string, now time.Time) {
-	h.recordRename(path, now)
+	h.recordArrival(path, now)
 	if current, isClosed := h.versions[path]; isClosed {
 		current.wasFoundByScan = true
 		h.versions[path] = current
