@@ -28,7 +28,7 @@ const EXAMPLES: readonly string[] = [
 export function buildProgram(runtime: Runtime): Command {
   const program = new Command("dekuper")
     .description("An open market of GPU clusters: run training tasks on it, or rent out your own cluster.")
-    .version("0.7.0")
+    .version("0.8.0")
     .option(
       "--market <name|file>",
       "a market's name or network file (default: DEKUPER_NETWORK, else the market in use)",
