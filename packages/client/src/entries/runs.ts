@@ -35,6 +35,7 @@ export {
   needsSupervisor,
   runsToTakeUp,
 } from "../run/attention.ts";
+export { type DeletedMembers, deletedMembersOf } from "../run/deletion/deleted-members.ts";
 export type { ExtensionProposal } from "../run/extension.ts";
 export { findRunByNameOrId } from "../run/find-run.ts";
 export { type GroupMember, groupOf, isGroup } from "../run/groups/group.ts";

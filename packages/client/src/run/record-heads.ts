@@ -26,7 +26,14 @@ export function headOf(record: RunRecord): RecordHead {
     ...(run?.rerun && { rerun: run.rerun }),
     ...(task?.written?.archive && { archive: task.written.archive }),
     ...(end && { endKind: end.kind }),
-    ...(deletion && { deletion: { group: deletion.group, isPending: deletion.leases.length > 0 } }),
+    ...(deletion && {
+      deletion: {
+        group: deletion.group,
+        groupId: deletion.groupId,
+        isDropped: deletion.isDropped,
+        isPending: deletion.leases.length > 0,
+      },
+    }),
   };
 }
 

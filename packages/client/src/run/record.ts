@@ -273,6 +273,14 @@ export interface LeaseToDelete extends Omit<NodeLeaseRef, "job"> {
   readonly reason?: string | undefined;
 }
 
+export interface RetainedCurve {
+  readonly name: string;
+  /** True for a metric of the log that is shown only on request. */
+  readonly isOptional?: boolean | undefined;
+  /** Each step with its value, which is text because JSON has no NaN. */
+  readonly points: readonly (readonly [number, string])[];
+}
+
 /** Marks a record as the tombstone of a deleted run: see `deletion/tombstone.ts`. Times are Unix times. */
 export interface Deletion {
   /** The `id` of the run's overview. */
@@ -281,6 +289,12 @@ export interface Deletion {
   /** The name and the id of the group that the run was a member of. */
   readonly group?: string | undefined;
   readonly groupId?: string | undefined;
+  /** True if it was a job whose line had been removed from its list, so that its end is no part of the list's. */
+  readonly isDropped?: boolean | undefined;
+  /** The run that it resumed, which links the runs before it to those after it. */
+  readonly resumes?: Hex | undefined;
+  /** Its curves, for as long as a run that is not deleted continues them. */
+  readonly curves?: readonly RetainedCurve[] | undefined;
   readonly leases: readonly LeaseToDelete[];
   readonly askedAt?: number | undefined;
 }
@@ -427,7 +441,9 @@ export interface RecordHead
   /** The name of the archive of the run's code. */
   readonly archive?: string | undefined;
   /** Set for a deleted run. It is pending until all providers have confirmed. */
-  readonly deletion?: (Pick<Deletion, "group"> & { readonly isPending: boolean }) | undefined;
+  readonly deletion?:
+    | (Pick<Deletion, "group" | "groupId" | "isDropped"> & { readonly isPending: boolean })
+    | undefined;
   /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;
 }
