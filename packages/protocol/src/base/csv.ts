@@ -1,3 +1,5 @@
+import { withoutControls } from "./text.ts";
+
 export type CsvCell = string | number | bigint | undefined;
 
 /** Returns rows as CSV (RFC 4180). Missing values are empty. */
@@ -7,7 +9,7 @@ export function toCsv(rows: readonly (readonly CsvCell[])[]): string {
 
 /**
  * Encodes one cell. Some text is untrusted, so anything that a spreadsheet would read as a formula gets a leading
- * apostrophe (OWASP, CSV injection). Numbers are left unchanged.
+ * apostrophe (OWASP, CSV injection). Numbers are left unchanged. CSV is also printed, so control characters become `?`.
  */
 function csvCell(value: CsvCell): string {
   const text = String(value ?? "");
@@ -15,5 +17,6 @@ function csvCell(value: CsvCell): string {
   const safe = !isNumber && /^\s*[=+\-@\t\r\n|]/.test(text) ? `'${text}` : text;
   // A spreadsheet that splits at semicolons or tabs starts a cell after each, and after a line break, even between these quotes.
   const whole = safe.replace(/([;\t\r\n] *)(?=[=+\-@|])/g, "$1'");
-  return /[",\r\n]|^\s|\s$/.test(whole) ? `"${whole.replaceAll('"', '""')}"` : whole;
+  const shown = withoutControls(whole);
+  return /[",\r\n]|^\s|\s$/.test(shown) ? `"${shown.replaceAll('"', '""')}"` : shown;
 }

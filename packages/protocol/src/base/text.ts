@@ -10,6 +10,13 @@ import { DekuperError } from "./errors.ts";
 const decode = (bytes: Uint8Array, fatal: boolean): string =>
   new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal }).decode(bytes);
 
+/** Control characters apart from tabs and line ends, and the marks that reorder the text after them. */
+const CONTROL_CHARACTER = /(?![\t\n]|\r\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
+
+/** Replaces each character that could steer a terminal, or make a text read as another. */
+export const withoutControls = (text: string, replace = (_character: string): string => "?"): string =>
+  text.replace(CONTROL_CHARACTER, replace);
+
 /** Decodes a file that is only searched, such as a script. It never throws: invalid bytes become U+FFFD. */
 export const decodeText = (bytes: Uint8Array): string => decode(bytes, false);
 
