@@ -62,7 +62,7 @@ export function deletionOf({
 export function historyAnswers(
   find: (lease: LeaseRef, caller: Caller) => Remembered,
   asked: { notes: number },
-): Pick<RequestHandlers, "spec" | "note" | "usage" | "stats" | "kept"> {
+): Pick<RequestHandlers, "spec" | "note" | "jobs" | "usage" | "stats" | "kept"> {
   return {
     spec: async (lease, caller) => ({ digests: [find(lease, caller).spec ?? []].flat() }),
     note: async (lease, caller) => {
@@ -70,6 +70,7 @@ export function historyAnswers(
       const { note } = find(lease, caller);
       return note === undefined ? {} : { note };
     },
+    jobs: async () => ({ handOvers: [], deleted: [] }),
     usage: async (lease, caller) => find(lease, caller).usage ?? { samples: [] },
     stats: async (lease, caller) => statsOf(find(lease, caller)),
     kept: async ({ checkpoint, ...ref }, caller) => {

@@ -91,6 +91,7 @@ export async function startPeerService(
     ping: (request, caller) => witness.ping(request, caller),
     spec: (request, caller) => runs.spec(request, caller),
     note: (request, caller) => runs.note(request, caller),
+    jobs: async (lease, caller) => state.deletions.jobsOf(lease, caller.consumer ?? "0x"),
     usage: async (request, caller) => usage.of(runs.find(request, caller)),
     paths: async ({ paths }, { consumer }) => {
       if (consumer === undefined || (await accounts.refusalOf(consumer, undefined)))

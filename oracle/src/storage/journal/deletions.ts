@@ -1,4 +1,4 @@
-import type { LeaseRef } from "@dekuper/protocol";
+import type { AnswerOf, LeaseRef } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Database } from "./database.ts";
 import { toJson } from "./json.ts";
@@ -36,6 +36,24 @@ export class DeletionJournal {
     return this.select("task_id GLOB ? AND lease_index = ? AND consumer = ?", `${taskId}*`, index, consumer);
   }
 
+  /** Lists the jobs of a consumer's lease. A deleted job still has its share of the cost. An unknown lease has one job. */
+  jobsOf({ taskId, index }: LeaseRef, consumer: Address): AnswerOf<"jobs"> {
+    const rows = this.db.all(
+      `SELECT coalesce(facts ->> 'job', 1) AS job, facts ->> 'heldAt' AS heldAt, facts ->> 'deletion' AS deletion
+       FROM leases WHERE task_id GLOB ? AND lease_index = ? AND consumer = ?`,
+      `${taskId}*`,
+      index,
+      consumer,
+    );
+    const ends = new Map(
+      rows.map(({ job, heldAt }) => [Number(job), heldAt === null ? null : Number(heldAt)]),
+    );
+    return {
+      handOvers: Array.from({ length: Math.max(1, ...ends.keys()) - 1 }, (_, at) => ends.get(at + 1) ?? null),
+      deleted: [...new Set(rows.flatMap(({ job, deletion }) => (deletion === null ? [] : Number(job))))],
+    };
+  }
+
   request(runs: readonly LeaseRecord[]): void {
     const sql = `UPDATE leases SET facts = json_insert(facts, '$.deletion', 'requested')
       WHERE task_id = ? AND lease_index = ?`;
@@ -68,11 +86,11 @@ export class DeletionJournal {
     const sql = "UPDATE leases SET terms = ?, facts = ? WHERE task_id = ? AND lease_index = ?";
     this.db.transaction(() => {
       for (const run of runs) {
-        const { order, protocol, attempt, hiredAt, job, round, isFollowed, result } = run;
+        const { order, protocol, attempt, hiredAt, job, round, isFollowed, heldAt, result } = run;
         const { workers, resources, duration } = run.envelope;
         const envelope = { workers, resources, duration, image: "", inputBytes: 0, outputBytes: 0 };
         const facts = {
-          ...{ attempt, hiredAt, job, round, isFollowed, result },
+          ...{ attempt, hiredAt, job, round, isFollowed, heldAt, result },
           steps: [...run.steps],
           strikes: 0,
           fetchedAt: Math.floor(this.now() / 1000),

@@ -45,6 +45,7 @@ const OPEN_CHANNELS: ReadonlySet<UnaryRequestKind> = new Set([
   "status",
   "spec",
   "note",
+  "jobs",
   "stats",
   "stacks",
   "usage",

@@ -17,12 +17,30 @@ const gitStateSchema = z.object({
   changeCount: count(2 ** 32),
 });
 
+/** The last submission of a sweep or a list. It tells the account's other machines how many members have yet to start. */
+const groupSubmissionSchema = z.object({
+  /** Unix time in milliseconds, by the clock of the submitting machine. */
+  at: count(2 ** 53 - 1),
+  /** The number of the group's members. */
+  size: count(2 ** 32),
+  /** How many runs had yet to start after it. The first note of each of those has this submission. */
+  launches: count(2 ** 20),
+  /** How often the group had been stopped from another machine before. It selects the stop flag. */
+  stops: count(2 ** 32),
+  /** A digest of the project's folder, which tells apart the groups of one name. */
+  project: z.string().max(66),
+});
+
 /**
  * Run metadata that a client stores with each lease, so that the account's other machines can read it: the run's settings,
  * without secrets, and which runs it continues. The task spec cannot carry this, because nodes delete the spec along with
  * the result.
  */
 export const runNoteSchema = z.object({
+  /** The run's whole name. An order has only the beginning of its first job's. */
+  name: z.string().optional(),
+  /** Set if the run has taken over the lease of another. The chain knows neither its id nor the digest of its spec. */
+  job: z.object({ number: count(2 ** 32), id: hex32, specDigest: hex32 }).optional(),
   image: z.string(),
   imageDigest: z.string().optional(),
   command: z.string(),
@@ -53,6 +71,9 @@ export const runNoteSchema = z.object({
       sweepId: z.string(),
       sweep: z.string(),
       values: z.record(z.string(), z.string()),
+      number: count(2 ** 32).optional(),
+      isList: z.boolean().optional(),
+      submission: groupSubmissionSchema.optional(),
       /** Set if the group is a task with roles. */
       replica: z.object({ name: z.string(), seat: count(MAX_SEATS - 1) }).optional(),
     })
