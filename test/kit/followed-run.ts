@@ -48,8 +48,7 @@ export class FollowedRun implements AsyncDisposable {
     this.command = this.user.start(
       "run",
       "task.yaml",
-      "--to",
-      "got",
+      ...(flags.includes("--to") ? [] : ["--to", "got"]),
       "--yes",
       "--wait",
       "--verbose",

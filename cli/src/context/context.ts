@@ -61,6 +61,8 @@ export interface GlobalOptions {
   readonly verbose?: boolean | undefined;
   /** Only `run` and `attach` have this option. */
   readonly quiet?: boolean | undefined;
+  /** Set by the command's definition, and by no flag. */
+  readonly findsInAnyProject?: boolean | undefined;
 }
 
 /** How many RPC requests an event log scan may make before its progress is shown. */
@@ -239,7 +241,9 @@ export class CommandContext {
       this.progress.clear();
       this.out.remark(text);
     };
-    return { ...session, remark };
+    // Python's `find` calls `show`, and returns a handle that can stop and delete the run.
+    const includesOthers = this.options.findsInAnyProject && !this.out.caller.isPython;
+    return { ...session, remark, includesOthers };
   }
 
   private get keySources(): KeySources {

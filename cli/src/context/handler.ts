@@ -41,6 +41,8 @@ export interface CommandDefinition {
   readonly alias?: string;
   /** True for plumbing that only other programs call. The help and the shell completion omit it. */
   readonly isHidden?: boolean;
+  /** True if a derived name may mean another project's run, because the command only shows or connects to it. */
+  readonly findsInAnyProject?: boolean;
   /** The values that the first argument may have. */
   readonly choices?: readonly string[];
   /** Command lines that the help opens with. */

@@ -19,6 +19,8 @@ export interface Session {
   readonly token: TokenInfo;
   /** Tells the user something that is worth knowing, once. */
   readonly remark?: (text: string) => void;
+  /** True if a derived name may mean another project's run. */
+  readonly includesOthers?: boolean | undefined;
 }
 
 /** Checks that the chain matches the network file, and opens a session with the account's current key. */

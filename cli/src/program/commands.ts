@@ -141,6 +141,7 @@ export const runCommands: readonly CommandDefinition[] = [
   ...historyCommands,
   {
     usage: "logs [run]",
+    findsInAnyProject: true,
     about: "print the log of a run or a sweep (default: the newest run)",
     options: [
       ["-f, --follow", "keep printing until the run has ended"],
@@ -152,6 +153,7 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "stats [run]",
+    findsInAnyProject: true,
     about: "show what each worker uses: processors, memory, disk, GPUs (default: the newest active run)",
     summary: "show a run's CPU, memory, disk and GPU usage",
     options: [["--worker <number>", "only one worker, from 0 (default: all)"]],
@@ -159,6 +161,7 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "stacks [run]",
+    findsInAnyProject: true,
     about: "show where each rank's Python code is, without disturbing it (default: the newest active run)",
     summary: "show where a run's Python code is",
     options: [
@@ -169,6 +172,7 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "attach [runs...]",
+    findsInAnyProject: true,
     about: "follow a run or a sweep again, and download its result (default: the newest run)",
     summary: "follow a run again, and download its result",
     options: [
@@ -211,7 +215,7 @@ export const runCommands: readonly CommandDefinition[] = [
       ["--all", "stop all runs of your account, also those that wait, but none of its allowances"],
       ["--now", "stop paying at once, without waiting for the last output"],
     ],
-    more: "In every command, a name means a running run before an ended one, and this project's before another's. If it fits several running runs, the command lists them and stops none: give an id then.",
+    more: "A name means a running run before an ended one, and one that comes from a script, such as train, means only this project's. If it fits several running runs, the command lists them and stops none: give an id then.",
     load: async () => (await import("../commands/runs/stop.ts")).stop,
   },
   {
@@ -220,7 +224,7 @@ export const runCommands: readonly CommandDefinition[] = [
       "delete the files, checkpoints, logs, settings and keys of runs or a sweep, at their providers and on this machine",
     summary: "delete runs, here and at their providers",
     examples: ["dekuper delete train", "dekuper delete 0x3d3f2b19 0x8a41c07e --yes"],
-    more: "Result folders and volumes stay. It asks first if you would lose a result that is not downloaded, or a checkpoint. If a provider does not confirm, the command exits with 1, and later commands ask it again. Without a name, it does only that.",
+    more: "Result folders and volumes stay. It asks first if you would lose a result that is not downloaded or a checkpoint, or if another run could no longer be repeated. If a provider does not confirm, the command exits with 1, and later commands ask it again. Without a name, it does only that.",
     load: async () => (await import("../commands/runs/delete.ts")).deleteRuns,
   },
   {
@@ -245,6 +249,7 @@ export const runCommands: readonly CommandDefinition[] = [
   copyCommand,
   {
     usage: "forward <run> <port>",
+    findsInAnyProject: true,
     about: "open a port of a running task on this machine: a notebook, TensorBoard, an API",
     summary: "forward a run's port to this machine",
     options: [["--worker <number>", "of which worker, from 0 (default: 0)"]],
@@ -259,6 +264,7 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "ssh-proxy <host>",
+    findsInAnyProject: true,
     about: "connect ssh to a run; ssh calls this after ssh-config",
     isHidden: true,
     load: async () => (await import("../commands/runs/ssh.ts")).proxy,

@@ -17,6 +17,7 @@ import {
 } from "./commands.ts";
 import { helpLayout } from "./help.ts";
 import { registerHandler } from "./register-handler.ts";
+import { refuseSecondValues } from "./single-values.ts";
 
 const EXAMPLES: readonly string[] = [
   "dekuper gpus                                    # see GPUs and prices",
@@ -79,6 +80,7 @@ export function buildProgram(runtime: Runtime): Command {
   program.commandsGroup("Help:");
   addCommands(program, [completionCommand], runtime);
   program.helpCommand("help [command]", "explain a command");
+  refuseSecondValues(program);
   // Commands inherit their parent's layout when they are added, so these examples come last.
   return program.configureHelp(helpLayout(EXAMPLES));
 }
@@ -115,6 +117,6 @@ function addCommands(parent: Command, entries: readonly CommandDefinition[], run
       const width = runtime.streams.stdout.columns || HELP_COLUMNS;
       command.addHelpText("after", () => `\n${command.createHelp().boxWrap(more, width)}`);
     }
-    registerHandler(command, runtime, entry.load);
+    registerHandler(command, runtime, entry);
   }
 }

@@ -7,14 +7,18 @@ import type { CommandDefinition, Handler } from "../context/handler.ts";
 import { renderErrorForCaller } from "../output/caller-messages.ts";
 
 /** Registers a command's action, which loads the handler, runs it in a new context, prints the result and cleans up. */
-export function registerHandler(command: Command, runtime: Runtime, load: CommandDefinition["load"]): void {
+export function registerHandler(
+  command: Command,
+  runtime: Runtime,
+  { load, findsInAnyProject }: CommandDefinition,
+): void {
   command.action(async (...called: unknown[]) => {
     // Commander passes a variadic argument as an array, so flatten the arguments into one list.
     const args = called.slice(0, -2).flatMap((arg) => [arg ?? ""].flat().map(String));
     const { args: typed = [] } = runtime;
     const dashes = typed.indexOf("--");
     const afterDashes = dashes < 0 ? undefined : typed.length - dashes - 1;
-    const options = { ...command.optsWithGlobals(), afterDashes } as GlobalOptions;
+    const options = { ...command.optsWithGlobals(), afterDashes, findsInAnyProject } as GlobalOptions;
     const handler = (await load(command)) as Handler<GlobalOptions>;
     const context = new CommandContext(options, runtime);
     const takeovers: Promise<void>[] = [];

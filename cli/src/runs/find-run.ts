@@ -1,13 +1,15 @@
 /**
  * Resolves command-line arguments to runs, and formats runs as arguments for suggested commands. Run names are not unique,
  * so a name prefers this project's runs, then active ones, and then the folder nearest to the working directory. If several
- * active runs still match, the command fails instead of guessing.
+ * active runs still match, the command fails instead of guessing. Only a command that `findsInAnyProject` takes a name that
+ * another project has derived.
  */
 
 import { basename, isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunGroup, RunOverview } from "@dekuper/client";
 import { requireNotSuperseded } from "@dekuper/client/internal/progress";
 import {
+  answersToNameIn,
   describeWait,
   isGroup,
   type LocalRun,
@@ -31,7 +33,7 @@ export async function findRun(
   text: string,
   runs?: readonly RunOverview[],
 ): Promise<RunOverview> {
-  const run = await session.dekuper.find(text, { among: pickerFor(session, text), runs });
+  const run = await session.dekuper.find(text, findOptionsOf(session, text, runs));
   if (!/^0x[0-9a-f]{4}/i.test(text)) remarkOnOtherProject(session, run);
   return run;
 }
@@ -42,7 +44,7 @@ export async function findRunOrGroup(
   text: string,
   runs?: readonly RunOverview[],
 ): Promise<RunOverview | RunGroup> {
-  const found = await session.dekuper.findRunOrGroup(text, { among: pickerFor(session, text), runs });
+  const found = await session.dekuper.findRunOrGroup(text, findOptionsOf(session, text, runs));
   const run = isGroup(found) ? found.members[0]?.run : found;
   if (run !== undefined && !/^0x[0-9a-f]{4}/i.test(text))
     remarkOnOtherProject(session, run, isGroup(found) ? text : run.name);
@@ -74,6 +76,26 @@ export function remarkOnOtherProject(session: Session, run: RunOverview, name = 
   const folder = otherProjectOf(run.local, originHere());
   if (folder !== undefined) session.remark?.(`${name} belongs to the project in ${folder}.`);
 }
+
+/** Tells whether a run's name means it in the working directory, to every command. */
+const answersToNameHere = ({ local }: Pick<RunOverview, "local">): boolean =>
+  answersToNameIn(local, originHere());
+
+/** For a command that was given no name. Throws `USAGE` if the run that it has picked would need its id here. */
+export function requireOwnProject(session: Session, run: RunOverview): void {
+  if (!answersToNameHere(run))
+    throw new DekuperError("USAGE", `${run.name} belongs to the project in ${otherProjectFolderOf(run)}.`, {
+      details: { run: run.id },
+      hint: `Nothing was done. If you mean that run, give its id: ${shortRunId(run)}`,
+    });
+  remarkOnOtherProject(session, run);
+}
+
+const findOptionsOf = (session: Session, text: string, runs: readonly RunOverview[] | undefined) => ({
+  among: pickerFor(session, text),
+  runs,
+  includesOthers: session.includesOthers,
+});
 
 function pickerFor(session: Session, text: string) {
   return (called: readonly RunOverview[]): RunOverview | undefined => {
@@ -129,7 +151,7 @@ export async function findLaunchedRun(
 
 async function findLocally(context: CommandContext, text: string): Promise<LaunchedRun | undefined> {
   const dekuper = await context.dekuper();
-  const run = await dekuper.local.findRunning(text);
+  const run = await dekuper.local.findRunning(text, context.options.findsInAnyProject);
   if (run === undefined) return undefined;
   const { key, market, links } = dekuper.account.access(run.consumer);
   const token = { address: market.network.deployment.token, symbol: "", decimals: TOKEN_DECIMALS };
@@ -143,7 +165,10 @@ async function findOnChain(
 ): Promise<LaunchedRun> {
   const session = await context.session();
   const candidates = prefersActive && text === "" ? await session.dekuper.listSelected({}) : [];
-  const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
+  const active = candidates.filter(
+    (run) =>
+      run.isActive && run.allowance === undefined && (session.includesOthers || answersToNameHere(run)),
+  );
   let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
   if (active.length > 0) remarkOnOtherProject(session, run);
   const { local } = run;
@@ -186,9 +211,11 @@ export async function unambiguousRunName(
   return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
 }
 
-/** Returns a run's name if it is valid as a command-line argument, or else its short id. */
-export const runNameOrId = (run: Pick<RunOverview, "name" | "id" | "allowance">): string =>
-  /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? withAllowancePrefix(run) : shortRunId(run);
+/** Returns a run's name if it is valid as a command-line argument in this project, or else its short id. */
+export const runNameOrId = (run: Pick<RunOverview, "name" | "id" | "allowance" | "local">): string =>
+  /^[a-z0-9][a-z0-9-]*$/.test(run.name) && answersToNameHere(run)
+    ? withAllowancePrefix(run)
+    : shortRunId(run);
 
 /** Prefixes the name of a run or sweep with its allowance, if it has one, as in `ALLOWANCE/NAME`. */
 export const withAllowancePrefix = (run: Pick<RunOverview, "name" | "allowance">, name = run.name): string =>

@@ -1,5 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
-import type { RunStatus, Token } from "@dekuper/protocol";
+import { findRunByNameOrId } from "@dekuper/client/internal/runs";
+import { isDekuperError, type RunStatus, type Token } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import Link from "next/link";
 import { useRouter } from "next/router";
@@ -13,7 +14,7 @@ import { useKey } from "../key/key-provider.tsx";
 import { usePaymentToken } from "../market/market-queries.ts";
 import { OrderPage } from "../order/order-page.tsx";
 import { ORDER_ID_PREFIX } from "../order/place-order.ts";
-import { useRun } from "../supervisor/run-queries.ts";
+import { useBilledRuns, useRun } from "../supervisor/run-queries.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
@@ -52,16 +53,37 @@ function RunLoader({ id }: { id: string }) {
   return (
     <>
       <PageHeader title="Run" />
-      {run === null ? (
-        <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
-          This address does not match any of your runs.
-        </Empty>
+      {isDekuperError(error) && error.details.isDeleted ? (
+        <DeletedRun message={error.message} />
+      ) : run === null ? (
+        <MissingRun id={id} />
       ) : error === null ? (
         <Skeleton height="12rem" />
       ) : (
         <ErrorNotice error={error} onRetry={() => void refetch()} />
       )}
     </>
+  );
+}
+
+const DeletedRun = ({ message }: { message: string }) => (
+  <Empty title="This run was deleted" action={<Link href="/runs">My runs</Link>}>
+    {message} Only your downloads and its payments remain.
+  </Empty>
+);
+
+/** A shortened id is looked up only in the list of runs, which lacks the deleted ones. */
+function MissingRun({ id }: { id: string }) {
+  const { data: billed = [] } = useBilledRuns();
+  try {
+    findRunByNameOrId(billed, id);
+  } catch (error) {
+    if (isDekuperError(error) && error.details.isDeleted) return <DeletedRun message={error.message} />;
+  }
+  return (
+    <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
+      This address does not match any of your runs.
+    </Empty>
   );
 }
 

@@ -11,6 +11,13 @@ import styles from "./run.module.css";
 
 type Row = Training["runs"][number];
 
+/** A deleted run's settings are gone, so nothing can be compared with them. */
+function describeNoChange(rows: readonly Row[], row: Row): string {
+  const before = rows[rows.indexOf(row) - 1];
+  if (before === undefined) return "The first run";
+  return before.isDeleted || row.isDeleted ? "Unknown" : "Nothing";
+}
+
 /** Lists the runs of a resumed training, newest first, with their total cost and the settings that each one changed. */
 export function TrainingRuns({ run, token }: { run: RunOverview; token: Token }) {
   const training = useTraining(run);
@@ -19,9 +26,15 @@ export function TrainingRuns({ run, token }: { run: RunOverview; token: Token })
   const columns: readonly Column<Row>[] = [
     {
       title: "Run",
-      cell: ({ run: one }) => (
+      cell: ({ run: one, isDeleted }) => (
         <>
-          {one.id === run.id ? "This run" : <Link href={`/runs/${one.id}`}>{shortHex(one.taskId)}</Link>}
+          {one.id === run.id ? (
+            "This run"
+          ) : isDeleted ? (
+            `${shortHex(one.taskId)}, deleted`
+          ) : (
+            <Link href={`/runs/${one.id}`}>{shortHex(one.taskId)}</Link>
+          )}
           <small>{formatTime(one.startedAt)}</small>
         </>
       ),
@@ -30,7 +43,7 @@ export function TrainingRuns({ run, token }: { run: RunOverview; token: Token })
       title: "Changed",
       cell: (row) =>
         row.changes.length === 0 ? (
-          <span className="muted">{row === training.runs[0] ? "The first run" : "Nothing"}</span>
+          <span className="muted">{describeNoChange(training.runs, row)}</span>
         ) : (
           row.changes.map((change) => (
             <div key={change.setting} className={styles.value}>

@@ -31,16 +31,21 @@ export function useRunNote(run: RunOverview): RunNote | undefined {
 export function useTraining(run: RunOverview): Training | undefined {
   const dekuper = useSupervision()?.dekuper;
   const { data: all = [] } = useListedRuns();
-  const parent = findResumedIn(all, { run, note: useRunNote(run) });
+  const note = useRunNote(run);
+  const parent = findResumedIn(all, { run, note });
+  // The earlier run may be deleted, and then no list has it.
+  const resumes = run.local?.resumes ?? note?.resumes;
   const { data } = useQuery({
-    queryKey: ["training", idOf(run), parent && idOf(parent)],
-    queryFn: dekuper && parent ? () => loadTrainingRuns(dekuper, all, run) : skipToken,
+    queryKey: ["training", idOf(run), resumes, parent && idOf(parent)],
+    queryFn: dekuper && resumes ? () => loadTrainingRuns(dekuper, all, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     structuralSharing: false,
   });
   // The settings never change, but costs and states do.
   const current = (old: RunOverview) => [run, ...all].find((one) => idOf(one) === idOf(old)) ?? old;
-  return data && trainingOf(data.map((one) => ({ ...one, run: current(one.run) })));
+  return data && data.length > 1
+    ? trainingOf(data.map((one) => ({ ...one, run: current(one.run) })))
+    : undefined;
 }
 
 /** Returns each run's metrics and usage from before its current provider. They are reloaded when `stage` changes. */

@@ -6,6 +6,7 @@ import type { Dekuper, RunOverview } from "@dekuper/client";
 import {
   findResumedIn,
   findRunByOrder,
+  isDeletedRun,
   type TrainingRun,
   traceTraining,
 } from "@dekuper/client/internal/progress";
@@ -53,7 +54,7 @@ export const loadTrainingRuns = (
   traceTraining(
     last,
     (run) => loadRunNote(dekuper, run),
-    (later) => findResumedIn(runs, later),
+    (later) => findResumedIn(runs, later) ?? dekuper.read(later.run).deletedResumed(later.note),
   );
 
 /** A run's metrics and resource usage from before its current provider. */
@@ -66,6 +67,29 @@ export interface EarlierMetrics {
   readonly isWhole: boolean;
 }
 
+const missing = (): undefined => undefined;
+
+const formerLeasesOf = (runs: readonly RunOverview[], note: TrainingRun["note"]) =>
+  (note?.former ?? []).flatMap(
+    (order) => findRunByOrder(runs, order)?.tasks.find(({ taskId }) => taskId === order)?.leases[0] ?? [],
+  );
+
+/** Reads a run's metrics at each provider that it has left. Undefined stands for one that could not be read. */
+const readFormerParts = (dekuper: Dekuper, runs: readonly RunOverview[], { run, note }: TrainingRun) =>
+  formerLeasesOf(runs, note).map((lease) =>
+    readSummary(dekuper.read(run).access, orderKey(lease), { ...lease, leases: [lease] }).catch(missing),
+  );
+
+const joinParts = (parts: readonly (Pick<Summary, "figures"> | undefined)[]): MetricCurves =>
+  parts.flatMap((part) => part?.figures ?? []).reduce(joinMetrics, new Map());
+
+/** Returns what the charts of later runs show of a run, so that this can outlive its deletion. */
+export async function loadShownCurves(dekuper: Dekuper, run: RunOverview): Promise<MetricCurves> {
+  const note = await loadRunNote(dekuper, run).catch(missing);
+  const parts = [...readFormerParts(dekuper, [run], { run, note }), summaryOf(dekuper, run).catch(missing)];
+  return joinParts(await Promise.all(parts));
+}
+
 /** Loads the metrics and usage from before a run's current provider. */
 export async function loadEarlierMetrics(
   dekuper: Dekuper,
@@ -73,27 +97,27 @@ export async function loadEarlierMetrics(
   last: RunOverview,
 ): Promise<EarlierMetrics> {
   const training = await loadTrainingRuns(dekuper, runs, last);
-  const missing = (): undefined => undefined;
-  const formerLeasesOf = (note: TrainingRun["note"]) =>
-    (note?.former ?? []).flatMap(
-      (order) => findRunByOrder(runs, order)?.tasks.find(({ taskId }) => taskId === order)?.leases[0] ?? [],
-    );
-  const reading = training.flatMap(({ run, note }) => [
-    ...formerLeasesOf(note).map((lease) =>
-      readSummary(dekuper.read(run).access, orderKey(lease), { ...lease, leases: [lease] }).catch(missing),
-    ),
-    ...(run === last ? [] : [summaryOf(dekuper, run).catch(missing)]),
-  ]);
+  const reading = training.flatMap(({ run, note }): Promise<Pick<Summary, "figures"> | undefined>[] => {
+    if (isDeletedRun(run))
+      return [
+        dekuper
+          .read(run)
+          .metrics()
+          .then((figures) => ({ figures })),
+      ];
+    const former = readFormerParts(dekuper, runs, { run, note });
+    return run === last ? former : [...former, summaryOf(dekuper, run).catch(missing)];
+  });
   const [usage, parts] = await Promise.all([
     Promise.all(
-      formerLeasesOf(training.at(-1)?.note).map((lease) =>
+      formerLeasesOf(runs, training.at(-1)?.note).map((lease) =>
         readUsage(dekuper.read(last).access, idOf(last), lease),
       ),
     ),
     Promise.all(reading),
   ]);
   return {
-    figures: parts.flatMap((part) => part?.figures ?? []).reduce(joinMetrics, new Map()),
+    figures: joinParts(parts),
     usage: usage.filter((one) => one !== undefined),
     isWhole: parts.every(Boolean) && training.slice(0, -1).every(({ note }) => note !== undefined),
   };

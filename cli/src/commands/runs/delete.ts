@@ -18,7 +18,7 @@ export const deleteRuns: Handler = async (context, texts) => {
           confirm: async (loss) => {
             if (context.options.yes !== true && !context.out.isInteractive)
               throw new DekuperError("USAGE", `${loss} Nothing was deleted.`, {
-                hint: `Fetch what you need first, or ${context.out.caller.isPython ? "pass `force=True`" : "add --yes"}.`,
+                hint: `Fetch what you need first. To delete anyway, ${context.out.caller.isPython ? "pass `force=True`" : "add --yes"}.`,
               });
             progress.clear();
             context.out.warn(loss);

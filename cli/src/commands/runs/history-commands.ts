@@ -15,6 +15,7 @@ const listCommand: CommandDefinition = {
 
 const showCommand: CommandDefinition = {
   usage: "show [run] [other]",
+  findsInAnyProject: true,
   about:
     "show a run's state, cost and metrics, and what it ran; a sweep's trials; or how two runs differ (default: the newest run)",
   summary: "show a run, or compare two",

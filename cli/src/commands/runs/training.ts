@@ -41,9 +41,10 @@ export async function withEarlierCurves(
 
 export const trainingJson = ({ runs, cost }: Training): object => ({
   cost,
-  runs: runs.map(({ run: { id, name, startedAt, cost, end }, changes }) => ({
+  runs: runs.map(({ run: { id, name, startedAt, cost, end }, isDeleted, changes }) => ({
     id,
     name,
+    isDeleted,
     startedAt,
     cost,
     end: end?.kind ?? null,
@@ -69,10 +70,10 @@ export function printTraining(out: Terminal, { runs }: Training, token: Session[
   printTable(
     out,
     [{ title: "RUN" }, { title: "STARTED" }, { title: "STATE" }, { title: "COST", right: true }],
-    shown.map(({ run }) => [
+    shown.map(({ run, isDeleted }) => [
       shortRunId(run),
       formatTime(run.startedAt),
-      formatRunState(out, run, run.end?.kind),
+      formatRunState(out, run, run.end?.kind) + (isDeleted ? ", deleted" : ""),
       formatMoney(run.cost, token),
     ]),
   );

@@ -47,8 +47,25 @@ describe("two projects with a train.sh each", () => {
       const text = await said("show", "train");
       assert.match(text, /^note: train belongs to the project in \S+speech\./);
       assert.doesNotMatch(text + (await said("status")), /dekuper stop/);
+    });
+
+    await t.test("changes and consumes another project's run only by its id", async () => {
+      const plan = ["plan", "train.sh", ...SMALL, "--name", "eval"];
+      for (const line of [
+        ...["stop", "delete", "fetch", "move", "repeat", "shell"].map((verb) => [verb, "train"]),
+        ["extend", "train", "1m"],
+        [...plan, "--after", "train"],
+        [...plan, "--resume=train"],
+        [...plan, "--input", "run://train/model"],
+      ])
+        assert.match(
+          await said(...line),
+          /This project has no run called train\..* give its id: 0x/,
+          line.join(" "),
+        );
+      assert.equal((await shown(speech.id)).phase, "running");
       assert.match(
-        await said("plan", "train.sh", ...SMALL, "--name", "eval", "--after", "train"),
+        await said(...plan, "--after", speech.id),
         /warning: train \(0x\w+\) is a run of another project, \S+speech\./,
       );
     });
@@ -121,7 +138,7 @@ describe("a training that is resumed", () => {
     const first = await shown<Training>("train");
 
     await t.test("takes the settings of the run that saved, not of a later try that did not", async () => {
-      await said("run", "train.sh", ...SMALL, "--gpu", "0", "--cpu", "2", "--", "0");
+      await said("run", "train.sh", ...SMALL.with(1, "2"), "--gpu", "0", "--", "0");
       const text = await said("run", "train.sh", "--resume", "--env", "LR=0.01", "--", "8");
       assert.match(text, /Keeping the resumed run's settings: --gpu A40 --cpu 1 /);
       assert.match(text, /step 5 loss/);

@@ -10,6 +10,7 @@ export {
   describeChange,
   findResumedIn,
   findRunByOrder,
+  isDeletedRun,
   joinFoundCurves,
   joinMetrics,
   mainMetricName,

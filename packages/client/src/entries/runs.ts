@@ -46,7 +46,7 @@ export type { LocalRun } from "../run/local-run.ts";
 export { activeNamesakesOf } from "../run/local-runs.ts";
 export { unmanageableSettingOf } from "../run/managed/manageable.ts";
 export type { IfRunningChoice, Namesake } from "../run/namesakes.ts";
-export { otherProjectOf } from "../run/projects.ts";
+export { answersToNameIn, otherProjectOf } from "../run/projects.ts";
 export {
   type Difference,
   describeCommit,

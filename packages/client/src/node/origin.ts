@@ -26,11 +26,12 @@ export const originHere = (): Origin => originOf("task.yaml");
 /** Returns the name that Dekuper gives a task by itself, or undefined if its file names it. */
 export function derivedNameOf(path: string, file: TaskFile | undefined): string | undefined {
   if (file?.inferred?.name !== undefined) return file.inferred.name;
+  if (file !== undefined && "restorations" in file) return file.name;
   // The task file of `train.py` is `train.task.yaml`. It was written with the script's name, even if the user has edited it since.
   const [, script] = /^(.+)\.task\.yaml$/.exec(basename(path)) ?? [];
   const text = readTextOrEmpty(path);
-  if (text === "" && script === undefined) return undefined;
-  if (text !== "" && !parseDocument(text, { logLevel: "silent" }).has("name"))
-    return slugify(defaultTaskNameAt(path));
+  // `tune` and `predict` name a task after its data, and write no file.
+  if (text === "") return script && (file?.inferred === undefined && file ? file.name : slugify(script));
+  if (!parseDocument(text, { logLevel: "silent" }).has("name")) return slugify(defaultTaskNameAt(path));
   return script && slugify(script);
 }

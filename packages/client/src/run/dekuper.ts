@@ -31,6 +31,8 @@ import { findUnfetchedResults, type UnfetchedResult } from "./unfetched.ts";
 interface FindOptions {
   readonly among?: Parameters<typeof findRunByNameOrId>[2];
   readonly runs?: readonly RunOverview[] | undefined;
+  /** @internal Lets a derived name mean another project's run, if this project has none. */
+  readonly includesOthers?: boolean | undefined;
 }
 
 /**
@@ -122,7 +124,10 @@ export class Dekuper {
     return this.fullAccount.listGroups();
   }
 
-  /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. For a sweep, use `findGroup`. */
+  /**
+   * Finds a run by its name or a prefix of its id. A name that comes from a script means a run of the working directory's
+   * project. A full id also finds the runs of other accounts. For a sweep, use `findGroup`.
+   */
   async find(text: string, options: FindOptions = {}): Promise<RunOverview> {
     const found = await this.findRunOrGroup(text, options);
     if (isGroup(found)) throw singleRunNeededError(found);
@@ -130,13 +135,16 @@ export class Dekuper {
   }
 
   /** @internal Like `find`, but a name may mean a group. */
-  async findRunOrGroup(text: string, { among, runs }: FindOptions = {}): Promise<RunOverview | RunGroup> {
+  async findRunOrGroup(
+    text: string,
+    { among, runs, includesOthers }: FindOptions = {},
+  ): Promise<RunOverview | RunGroup> {
     const account = this.fullAccount;
     await account.check();
     try {
       const pick = (listed: readonly RunOverview[]) =>
         pickRunOrGroup(listed, text, (candidates, isCalled) =>
-          findRunByNameOrId(candidates, text, among, account.host.here?.(), isCalled),
+          findRunByNameOrId(candidates, text, among, { ...account.host.here?.(), includesOthers }, isCalled),
         );
       return pick(runs ?? (await account.listAll({ texts: [text] })));
     } catch (error) {
@@ -176,7 +184,8 @@ export class Dekuper {
 
   /**
    * Deletes runs or groups that have ended, from this machine and from all their providers. Result folders stay. Throws
-   * `WRONG_STATE` if one is active or an active run needs its files, and `USAGE` if work would be lost without `force`.
+   * `WRONG_STATE` if one is active or an active run needs its files, and without `force`, `USAGE` if work would be lost or
+   * another run could no longer be repeated.
    */
   async delete(
     targets: DeletionTarget | readonly DeletionTarget[],
@@ -207,7 +216,7 @@ export class Dekuper {
   }
 
   /** @internal Says what the user would lose by deleting these runs, if anything. */
-  describeLoss(runs: readonly RunOverview[]): string | undefined {
+  describeLoss(runs: readonly RunOverview[]): Promise<string | undefined> {
     return describeLoss(this.fullAccount, runs);
   }
 

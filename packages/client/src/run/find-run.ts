@@ -2,22 +2,22 @@ import { DekuperError } from "@dekuper/protocol";
 import { deletedRunError } from "./deletion/tombstone.ts";
 import { hasName } from "./namesakes.ts";
 import type { InternalOverview, RunOverview } from "./overview.ts";
-import { preferProject } from "./projects.ts";
-import type { Origin } from "./record.ts";
+import { answersToNameIn, type NameScope, otherProjectError, preferProject } from "./projects.ts";
 
 /**
  * Finds a run by its name, or by a prefix of its id or of one of its order ids.
  *
- * If several runs share the name, the account's own runs come before those of its allowances, the runs of the project `here`
- * before those of others, active runs before ended ones, and newer runs before older ones. `among` makes the final choice. `ALLOWANCE/NAME` matches only that allowance's
- * runs.
+ * A derived name means only the runs of the project `here`, and so does an empty text, which means the newest. If several runs
+ * share the name, the account's own come before those of its allowances, this project's before others, active ones before
+ * ended ones, and newer ones before older ones. `among` makes the final choice. `ALLOWANCE/NAME` matches only that
+ * allowance's runs.
  * @throws `NOT_FOUND`, or `USAGE` if several runs match.
  */
 export function findRunByNameOrId(
   runs: readonly InternalOverview[],
   text: string,
   among: (called: readonly RunOverview[]) => RunOverview | undefined = pickUnambiguousRun,
-  here?: Origin,
+  here?: NameScope,
   isCalled: (run: InternalOverview, name: string) => boolean = hasName,
 ): RunOverview {
   const known = runs.filter(({ isListed, isActive, record }) => (isListed || isActive) && !record?.deletion);
@@ -28,15 +28,19 @@ export function findRunByNameOrId(
       isCalled(run, text) ||
       (allowance !== undefined && run.allowance === allowance && isCalled(run, name)),
   );
+  const isInScope = ({ record }: InternalOverview): boolean => answersToNameIn(record, here);
   const isOwn = (run: InternalOverview) => run.allowance === undefined;
   const byName =
     text === ""
       ? filterIfAnyMatch(
-          known.filter(({ isListed }) => isListed),
+          known.filter((run) => run.isListed && isInScope(run)),
           isOwn,
         )[0]
       : among(
-          filterIfAnyMatch(preferProject(filterIfAnyMatch(called, isOwn), here), ({ isActive }) => isActive),
+          filterIfAnyMatch(
+            preferProject(filterIfAnyMatch(called.filter(isInScope), isOwn), here),
+            ({ isActive }) => isActive,
+          ),
         );
   if (byName !== undefined) return byName;
   const [, digits = "-", round] = /^(0x[0-9a-f]+)…?(-\d+)?$/.exec(text.toLowerCase()) ?? [];
@@ -50,14 +54,15 @@ export function findRunByNameOrId(
   });
   const [only, other] = matching;
   const { record: tombstone } =
-    (other === undefined && only) ||
-    runs.find(
-      ({ record }) => !only && record?.deletion && [record.name, record.deletion.group].includes(text),
-    ) ||
-    {};
+    (other === undefined && only) || (!only && deletedRunsCalled(runs, text, here)[0]) || {};
   if (tombstone?.deletion) throw deletedRunError(tombstone.name, tombstone.deletion);
   if (only !== undefined && other === undefined) return only;
+  if (only === undefined && called[0] !== undefined) throw otherProjectError(text, called[0]);
   const hint = "`dekuper list` shows your runs.";
+  if (text === "" && known.some(({ isListed }) => isListed))
+    throw new DekuperError("NOT_FOUND", "This project has no runs.", {
+      hint: `Give the id of another project's run. ${hint}`,
+    });
   if (only !== undefined)
     throw new DekuperError("USAGE", `${matching.length} runs begin with ${text}.`, {
       hint: `Give more digits. ${hint}`,
@@ -80,6 +85,20 @@ export function findRunByNameOrId(
     },
   );
 }
+
+/** Returns the deleted runs that a name has meant in the project `here`. */
+export const deletedRunsCalled = (
+  runs: readonly InternalOverview[],
+  text: string,
+  here: NameScope | undefined,
+): InternalOverview[] =>
+  runs.filter(({ record, allowance }) => {
+    if (record?.deletion === undefined) return false;
+    const { name, deletion } = record;
+    const { group, origin = {} } = deletion;
+    const isCalled = [name, group].some((own) => own && (text === own || text === `${allowance}/${own}`));
+    return isCalled && answersToNameIn({ name: group ?? name, origin }, here);
+  });
 
 function filterIfAnyMatch(
   runs: readonly InternalOverview[],

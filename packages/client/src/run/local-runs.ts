@@ -8,7 +8,7 @@ import type { LockHolder } from "./host.ts";
 import { type LocalRun, localRunOf } from "./local-run.ts";
 import { assignResultFolder } from "./observer.ts";
 import { type InternalOverview, offlineOverviewOf, type RunOverview } from "./overview.ts";
-import { preferProject } from "./projects.ts";
+import { answersToNameIn, preferProject } from "./projects.ts";
 import { isOpenRequest, type Origin, type RunRecord } from "./record.ts";
 import { awaitsCollection, findResultsToCollect } from "./unfetched.ts";
 import { recordVolumeRemoval } from "./volume-records.ts";
@@ -43,13 +43,13 @@ export class LocalRuns {
   }
 
   /** Finds a run by its name or id. It considers only active runs: a later run may have taken the machine of an ended one. */
-  async findRunning(text: string): Promise<RunOverview | undefined> {
+  async findRunning(text: string, includesOthers?: boolean): Promise<RunOverview | undefined> {
     const account = this.#account;
     const runs = (await account.records())
       .map((record) => offlineOverviewOf(account.access(record.consumer).key, record, account.now()))
       .filter(({ state }) => state === "running");
     try {
-      return findRunByNameOrId(runs, text, undefined, account.host.here?.());
+      return findRunByNameOrId(runs, text, undefined, { ...account.host.here?.(), includesOthers });
     } catch (error) {
       if (isDekuperError(error, "NOT_FOUND")) return undefined;
       throw error;
@@ -70,7 +70,9 @@ export class LocalRuns {
     // If this project's run has ended, its name still does not mean another project's.
     const openOfProject = (isMeant: (record: RunRecord) => boolean): RunRecord[] =>
       preferProject(
-        records.filter(isMeant).map((record) => ({ record })),
+        records
+          .filter((record) => isMeant(record) && answersToNameIn(record, here))
+          .map((record) => ({ record })),
         here,
       ).flatMap(({ record }) => (open.includes(record) ? record : []));
     const meantBy = (text: string): RunRecord[] => {

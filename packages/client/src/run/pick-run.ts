@@ -1,8 +1,8 @@
-/** Picks the earlier run whose files a task takes by name, and says so if that run belongs to another project. */
+/** Picks the earlier run whose files a task takes. An id or a chosen name can mean another project's, which gets a warning. */
 
 import type { EarlierRun, EarlierRuns } from "../task/sources/run-inputs.ts";
 import type { InternalOverview } from "./overview.ts";
-import { otherProjectOf, preferProject } from "./projects.ts";
+import { otherProjectOf, runsMeantIn } from "./projects.ts";
 import type { Origin } from "./record.ts";
 import { type RunOptions, reportMessage, shortIdOf } from "./submission.ts";
 
@@ -24,7 +24,11 @@ export async function warnOfOtherProject(options: RunOptions, run: PickedRun, he
 export function runPickerFor(here: Origin, options: RunOptions): EarlierRuns["pick"] {
   const reported = new Set<string>();
   return async (called) => {
-    const picked = preferProject<(typeof called)[number] & PickedRun>(called, here);
+    const runs: ((typeof called)[number] & PickedRun & { id: string })[] = called.map((run) => ({
+      id: run.taskId,
+      ...run,
+    }));
+    const picked = runsMeantIn(runs, called[0]?.name ?? "", here);
     const [run] = picked;
     if (run !== undefined && !reported.has(run.name)) {
       reported.add(run.name);

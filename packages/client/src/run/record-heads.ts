@@ -25,6 +25,7 @@ export function headOf(record: RunRecord): RecordHead {
     ...(isUntouched(record) && { untouched: record }),
     ...(run?.rerun && { rerun: run.rerun }),
     ...(task?.written?.archive && { archive: task.written.archive }),
+    ...((record.run?.leases[0] ?? deletion?.volumeLease)?.volumes?.named.length ? { hasVolumes: true } : {}),
     ...(end && { endKind: end.kind }),
     ...(deletion && {
       deletion: {

@@ -286,6 +286,8 @@ export interface Deletion {
   /** The `id` of the run's overview. */
   readonly runId: string;
   readonly at: number;
+  /** The project in which its name has meant it. */
+  readonly origin?: Origin | undefined;
   /** The name and the id of the group that the run was a member of. */
   readonly group?: string | undefined;
   readonly groupId?: string | undefined;
@@ -297,6 +299,10 @@ export interface Deletion {
   readonly curves?: readonly RetainedCurve[] | undefined;
   readonly leases: readonly LeaseToDelete[];
   readonly askedAt?: number | undefined;
+  /** @internal The run's lease with its named volumes, which outlive the run. */
+  readonly volumeLease?:
+    | Pick<OrderedLease, "taskId" | "index" | "node" | "provider" | "orderBefore" | "volumes">
+    | undefined;
 }
 
 /** Everything that a client knows about one run. No other run writes to it. Secrets are concealed: see `secrets.ts`. */
@@ -440,6 +446,8 @@ export interface RecordHead
   readonly endKind?: EndKind | undefined;
   /** The name of the archive of the run's code. */
   readonly archive?: string | undefined;
+  /** True if the run, deleted or not, has used a named volume. */
+  readonly hasVolumes?: boolean | undefined;
   /** Set for a deleted run. It is pending until all providers have confirmed. */
   readonly deletion?:
     | (Pick<Deletion, "group" | "groupId" | "isDropped"> & { readonly isPending: boolean })

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { derivedNameOf, originOf } from "../../src/node/origin.ts";
-import { isOtherProject, isOutsideScope, preferProject } from "../../src/run/projects.ts";
+import { answersToNameIn, isOtherProject, isOutsideScope, preferProject } from "../../src/run/projects.ts";
+import type { Origin } from "../../src/run/record.ts";
 
 function repository(remote?: string): string {
   const folder = scratchFolder({ "speech/train.py": "", "speech/data/x": "", "vision/train.py": "" });
@@ -58,6 +59,32 @@ test("a name hides another project's run only if it was derived there, and this 
   const [own, derived, chosen] = [run(here), run(at(repository())), run(at(repository()), "main")];
   assert.deepEqual(preferProject([derived, chosen, own], here), [chosen, own]);
   assert.deepEqual(preferProject([derived], here), [derived]);
+});
+
+test("a derived name holds in its project, where it was typed, and for the steps of one repository", () => {
+  const root = repository();
+  const from = (startedIn: string, folder: string, derivedName = "train") => ({
+    ...at(folder),
+    startedIn,
+    derivedName,
+  });
+  const [speech, vision, other] = [join(root, "speech"), join(root, "vision"), repository()];
+  const answers = (origin: Origin, here: Origin) => answersToNameIn({ name: "train", origin }, here);
+  assert.equal(answers(from(speech, speech), from(root, root, "eval")), true);
+  assert.equal(answers(from(speech, speech), from(vision, vision, "eval")), false);
+  assert.equal(answers(from(root, speech), from(root, vision, "eval")), true);
+  assert.equal(answers(from(root, speech), from(root, vision)), false);
+  assert.equal(answers(from(other, speech), from(other, other, "eval")), true);
+  assert.equal(answers(from("/", speech), from("/", other, "eval")), false);
+  assert.equal(answers(from(speech, speech, "main"), from(other, other)), true);
+});
+
+test("the name that tune or repeat gives a task is derived", () => {
+  const [folder, file] = [scratchFolder(), { name: "tickets", resources: { duration: "1h" } }];
+  assert.equal(derivedNameOf(join(folder, "tickets.csv.task.yaml"), file), "tickets");
+  assert.equal(derivedNameOf(join(folder, "task.yaml"), file), undefined);
+  const repeating = { ...file, restorations: new Map() };
+  assert.equal(derivedNameOf(join(folder, "task.yaml"), repeating), "tickets");
 });
 
 test("a name is derived unless a task file gives one other than its script's", () => {

@@ -75,7 +75,7 @@ export class RecordIndex {
 
   #save(entries: Entries): void {
     this.#unsaved = 0;
-    const stored = { version: 4, own: [...entries.values()] };
+    const stored = { version: 5, own: [...entries.values()] };
     tryOrUndefined(() => replaceFile(this.#path, JSON.stringify(stored), false));
   }
 }
@@ -83,7 +83,7 @@ export class RecordIndex {
 function load(path: string): Entries {
   const parse = (): Entries | undefined => {
     const stored = tryParseJson<{ version: number; own: Entry[] }>(readFileSync(path, "utf8"));
-    return stored?.version === 4 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
+    return stored?.version === 5 ? new Map(stored.own.map((entry) => [entry[1].id, entry])) : undefined;
   };
   return tryOrUndefined(parse) ?? new Map();
 }

@@ -13,7 +13,7 @@ import { findRunByNameOrId } from "../find-run.ts";
 import { isGroup, type NameMatcher, pickRunOrGroup, type RunGroup } from "../groups/group.ts";
 import { hasName } from "../namesakes.ts";
 import { type InternalOverview, overviewOf, recordIn } from "../overview.ts";
-import { preferProject } from "../projects.ts";
+import { runsMeantIn } from "../projects.ts";
 import type { Origin, RunEnd, RunRecord } from "../record.ts";
 import { belongsToProject } from "../saved-work.ts";
 import { revealSharedSecrets } from "../secrets.ts";
@@ -34,7 +34,7 @@ export const describeRun = (run: InternalOverview): string => `${run.name} (${sh
 export const sharesRepository = (record: Pick<RunRecord, "origin">, origin: Origin): boolean =>
   belongsToProject(record, origin) || (origin.root !== undefined && record.origin.root === origin.root);
 
-/** Returns the newest run with this name, preferring those of the task's repository, or else the run with this id. */
+/** Returns the newest run that this name means in the task's project, or else the run with this id. */
 export function pickPredecessor(
   account: Account,
   runs: readonly InternalOverview[],
@@ -52,11 +52,11 @@ export function pickPredecessor(
   const called = runs
     .filter((run) => (run.isListed || run.isActive) && isCalled(run, named) && !isEarlierTry(run))
     .sort((one, other) => submittedAt(other) - submittedAt(one));
-  const own = preferProject(called, origin);
+  const own = runsMeantIn(called, named, origin);
   return (
     own.find(({ record }) => record && sharesRepository(record, origin)) ??
     own[0] ??
-    findRunByNameOrId(runs, named)
+    findRunByNameOrId(runs, named, undefined, origin)
   );
 }
 

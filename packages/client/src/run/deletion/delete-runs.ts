@@ -14,16 +14,16 @@ import type { InternalOverview } from "../overview.ts";
 import type { LeaseToDelete, RunRecord } from "../record.ts";
 import { readHeads } from "../record-heads.ts";
 import { ensureRecord, RunHandle } from "../run-handle.ts";
+import { type Legacy, type LegacyOptions, readLegacies } from "./legacy.ts";
 import { type PendingDeletion, sendDeletions } from "./requests.ts";
 import { describeLoss, requireDeletable } from "./targets.ts";
 import { leasesToDelete, tombstoneOf } from "./tombstone.ts";
 
-export interface DeleteOptions {
-  /** Deletes even work that has not been saved anywhere else. */
+export interface DeleteOptions extends LegacyOptions {
+  /** Deletes even work that has not been saved anywhere else, and files that a repeat of another run would need. */
   readonly force?: boolean | undefined;
   /** Called in place of the error if such work would be lost, with a text that names it. It can throw to cancel. */
   confirm?(loss: string): Promise<void>;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -46,15 +46,16 @@ const STOP_PATIENCE_MS = 30_000;
 export async function deleteRuns(
   account: Account,
   found: readonly InternalOverview[],
-  { force, confirm, signal }: DeleteOptions,
+  options: DeleteOptions,
 ): Promise<DeletionReport> {
+  const { force, confirm, signal } = options;
   const runs = await untilEnded(
     account,
     found.filter(({ record }) => !record?.deletion),
     signal,
   );
   requireDeletable(runs, await account.recent());
-  const loss = force ? undefined : describeLoss(account, runs);
+  const loss = force ? undefined : await describeLoss(account, runs);
   if (loss !== undefined && confirm === undefined)
     throw new DekuperError("USAGE", `${loss} Nothing was deleted.`, {
       hint: "Save what you need, or pass `force: true`.",
@@ -62,7 +63,13 @@ export async function deleteRuns(
   if (loss !== undefined) await confirm?.(loss);
   for (const run of runs.filter(({ phase }) => phase === "warm"))
     await (await RunHandle.of(account, run, { signal })).stop({ patienceMs: STOP_PATIENCE_MS });
-  await bury(account, runs);
+  const { legacies, released } = await readLegacies(account, runs, await account.listAll(), options);
+  await bury(account, runs, legacies);
+  for (const id of released.flatMap(({ record }) => record?.id ?? []))
+    await account.update(id, ({ deletion, ...record }) => ({
+      ...record,
+      deletion: deletion && { ...deletion, curves: undefined },
+    }));
   await pruneGroups(account, found);
   const ids = new Set(found.map(({ id }) => id));
   const pending = (await sendDeletions(account, { signal }))
@@ -94,7 +101,11 @@ async function untilEnded(
 }
 
 /** Deletes what this machine has of the runs, and leaves their tombstones. */
-async function bury(account: Account, runs: readonly InternalOverview[]): Promise<void> {
+async function bury(
+  account: Account,
+  runs: readonly InternalOverview[],
+  legacies: ReadonlyMap<string, Legacy>,
+): Promise<void> {
   const { store, files } = account.host;
   const records = new Map<InternalOverview, RunRecord>();
   for (const run of runs) records.set(run, await ensureRecord(account, run));
@@ -111,19 +122,16 @@ async function bury(account: Account, runs: readonly InternalOverview[]): Promis
     [...records.values()],
     open.filter(({ id, isClosed }) => !isClosed && !ids.has(id)),
   );
-  for (const [{ id: runId, taskId, tasks }, { id }] of records)
-    await account.update(id, (record) =>
-      tombstoneOf(record, {
-        runId,
-        at: account.now(),
-        group: record.trial?.sweep,
-        groupId: record.trial?.sweepId,
-        leases: [
-          ...leasesToDelete(record, tasks, byMachine.get(taskId) ?? []),
-          ...controllerLeaseOf(record, sharedControllers),
-        ],
-      }),
-    );
+  for (const [{ id: runId, taskId, tasks }, { id }] of records) {
+    const { endKind, ...legacy } = legacies.get(runId) ?? {};
+    await account.update(id, (record) => {
+      const leases = [
+        ...leasesToDelete(record, tasks, byMachine.get(taskId) ?? []),
+        ...controllerLeaseOf(record, sharedControllers),
+      ];
+      return tombstoneOf(record, { ...legacy, runId, at: account.now(), leases }, endKind);
+    });
+  }
 }
 
 /** A controller has the tasks and copies of all its runs, so it goes with the last of them. */

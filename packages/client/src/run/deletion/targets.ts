@@ -10,6 +10,7 @@ import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
 import { runInputIdsOf } from "../consent/provenance.ts";
 import { isResultGone } from "../earlier-run.ts";
+import { deletedRunsCalled } from "../find-run.ts";
 import { isGroup, lastSubmittedAt, type RunGroup } from "../groups/group.ts";
 import { readNote } from "../note.ts";
 import type { InternalOverview, RunOverview } from "../overview.ts";
@@ -44,11 +45,14 @@ export async function findTargets(
     isGroup(found)
       ? listed.filter(({ record }) => record?.trial?.sweepId === found.id)
       : [byId.get(found.id) ?? found];
+  const here = account.host.here?.();
   const runs: InternalOverview[] = [];
   for (const target of targets)
     runs.push(
       ...(typeof target === "string"
-        ? await findByText(target, listed, async () => runsOf(await find(target, listed)))
+        ? await findByText(target, deletedRunsCalled(listed, target, here), listed, async () =>
+            runsOf(await find(target, listed)),
+          )
         : runsOf(target)),
     );
   for (const run of runs) requireOwn(account, run);
@@ -59,33 +63,35 @@ export async function findTargets(
   ];
 }
 
-/** A name still means its newest run once that is deleted, so a repeated command cannot reach the run before it. */
+/** A name still means the run that it has `deleted`, so a repeated command reaches neither an earlier run nor another project's. */
 async function findByText(
   text: string,
+  deleted: readonly InternalOverview[],
   listed: readonly InternalOverview[],
   find: () => Promise<InternalOverview[]>,
 ): Promise<InternalOverview[]> {
-  const deleted = listed.filter(({ record, allowance }) =>
-    [record?.name, record?.deletion?.group].some(
-      (name) => record?.deletion && name && (text === name || text === `${allowance}/${name}`),
-    ),
-  );
   const found = await find().catch((error: unknown) => {
     if (!isDekuperError(error, "NOT_FOUND")) throw error;
     const byId = listed.filter(({ id }) => error.details.isDeleted && id === error.details.run);
     if (deleted.length + byId.length === 0) throw error;
-    return deleted.length > 0 ? deleted : byId;
+    return deleted.length > 0 ? [...deleted] : byId;
   });
   const [first] = found;
   const newest = found.reduce((time, run) => Math.max(time, lastSubmittedAt(run)), 0);
   const isMember = ({ record }: InternalOverview): boolean =>
     record?.deletion?.groupId !== undefined && record.deletion.groupId === first?.record?.trial?.sweepId;
-  if (first === undefined || !deleted.some((run) => lastSubmittedAt(run) > newest && !isMember(run)))
-    return found;
+  const isOfAnotherPlace = ({ record, allowance }: InternalOverview): boolean => {
+    const { origin, at = 0 } = record?.deletion ?? {};
+    const isSamePlace = origin?.project === first?.record?.origin.project && allowance === first?.allowance;
+    return origin !== undefined && !isSamePlace && newest < at * 1000;
+  };
+  const isMeant = (run: InternalOverview): boolean =>
+    !isMember(run) && (lastSubmittedAt(run) > newest || isOfAnotherPlace(run));
+  if (first === undefined || first.record?.deletion || !deleted.some(isMeant)) return found;
   const ids = found.map(({ id }) => shortIdOf(id));
-  throw new DekuperError("USAGE", `The newest run called ${text} is deleted already.`, {
+  throw new DekuperError("USAGE", `The run that ${text} has meant is deleted already.`, {
     details: { run: first.id },
-    hint: `To delete the one before it, give its id: ${ids.join(" ")}`,
+    hint: `To delete the next one of that name, give its id: ${ids.join(" ")}`,
   });
 }
 
@@ -129,11 +135,7 @@ export function requireDeletable(runs: readonly InternalOverview[], open: readon
     });
   }
   const ids = new Set(runs.map(idToListBy));
-  const byReference = new Map(
-    runs.flatMap((run) =>
-      [idToListBy(run), run.taskId, run.record?.run?.spec.salt].map((reference) => [reference, run] as const),
-    ),
-  );
+  const byReference = byReferenceOf(runs);
   for (const other of open.filter(({ id, end }) => end === undefined && !ids.has(id))) {
     const needed = sourcesOf(other).find((reference) => byReference.has(reference));
     if (needed === undefined) continue;
@@ -149,24 +151,59 @@ export function requireDeletable(runs: readonly InternalOverview[], open: readon
   }
 }
 
+/** Maps all that another run's record may call these runs by. */
+const byReferenceOf = (runs: readonly InternalOverview[]): Map<Hex | undefined, InternalOverview> =>
+  new Map(
+    runs.flatMap((run) =>
+      [idToListBy(run), run.taskId, run.record?.run?.spec.salt].map((reference) => [reference, run] as const),
+    ),
+  );
+
 /** Returns the ids and salts of the runs from which a run gets files. */
-function sourcesOf({ resumes, reuses, task, run }: RunRecord): Hex[] {
-  const { spec } = task ?? run ?? {};
+const sourcesOf = (record: RunRecord): Hex[] =>
+  [record.resumes, record.run === undefined ? record.reuses : undefined, ...inputRunsOf(record)].filter(
+    (reference) => reference !== undefined,
+  );
+
+/** Like `sourcesOf`, but only those that a repeat of the run needs too. */
+function inputRunsOf({ task, run }: RunRecord): Hex[] {
+  const specs = [task?.spec, run?.spec].filter((spec) => spec !== undefined);
   return [
-    resumes,
-    run === undefined ? reuses : undefined,
     ...runInputIdsOf(task),
-    ...inheritedIdsOf(spec ?? {}),
-    ...(spec?.runInputs ?? []).map(({ salt }) => salt),
-  ].filter((reference) => reference !== undefined);
+    ...specs.flatMap((spec) => [
+      ...inheritedIdsOf(spec),
+      ...(spec.inherits?.ancestors ?? []).map((id) => id.slice(0, 66) as Hex),
+      ...(spec.runInputs ?? []).map(({ salt }) => salt),
+    ]),
+  ];
 }
 
-/** Says what the user has not saved of these runs, and would lose with them. Undefined if that is nothing. */
-export function describeLoss(account: Account, runs: readonly InternalOverview[]): string | undefined {
+/** Names the runs that have started with the files of these, and that are not deleted with them. */
+async function describeLostRepeats(account: Account, runs: readonly InternalOverview[]): Promise<string[]> {
+  const [ids, byReference] = [new Set(runs.map(idToListBy)), byReferenceOf(runs)];
+  const needs = (await account.records())
+    .filter(({ id, task, run }) => task !== undefined && run !== undefined && !ids.has(id))
+    .flatMap((record) =>
+      inputRunsOf(record).flatMap((reference) => {
+        const source = byReference.get(reference);
+        return source ? { name: record.trial?.sweep ?? record.name, source: source.name } : [];
+      }),
+    );
+  if (needs.length === 0) return [];
+  const listOf = (field: "name" | "source"): string =>
+    formatPathList([...new Set(needs.map((need) => need[field]))]);
+  return [`Without the files of ${listOf("source")}, ${listOf("name")} can no longer be repeated.`];
+}
+
+/** Says what the user would lose with these runs: unsaved work, and repeats of other runs. Undefined if that is nothing. */
+export async function describeLoss(
+  account: Account,
+  runs: readonly InternalOverview[],
+): Promise<string | undefined> {
   const ordered = runs.filter(({ tasks, record }) => tasks.length > 0 && !record?.deletion);
   const hasResult = (run: InternalOverview): boolean =>
     !run.record?.isDelivered && !run.isSuperseded && !isResultGone(account, run);
-  // A delivery leaves the checkpoint among this machine's copies, and not in the result folder.
+  // A success's checkpoint is in its result folder, which stays. Any other is among this machine's copies.
   const hasCheckpoint = (run: InternalOverview): boolean =>
     run.record?.saved?.hasCheckpoint === true && !run.record.exportedCheckpoints?.length && !hasResult(run);
   const sentenceOf = (isLost: (run: InternalOverview) => boolean, say: (names: string) => string) => {
@@ -184,6 +221,7 @@ export function describeLoss(account: Account, runs: readonly InternalOverview[]
         ({ phase }) => phase === "warm",
         (names) => `The kept machine of ${names} will be released, with its files.`,
       ),
+      await describeLostRepeats(account, ordered),
     ]
       .flat()
       .join(" ") || undefined

@@ -1,11 +1,13 @@
 /**
  * What this machine keeps of a deleted run. Its orders stay on the chain, so without a record they would come back as
  * another machine's run, and the runs that shared its machine would inherit its cost. A *tombstone* is therefore a closed
- * record with no more than the chain shows, plus the leases whose providers have yet to confirm the deletion.
+ * record with what the chain shows, the leases whose providers have yet to confirm the deletion, the project in which its
+ * name has meant it, and what other runs need of it: see `legacy.ts`.
  */
 
 import { DekuperError, jobRefOf } from "@dekuper/protocol";
 import type { RunSummary } from "../../chain/runs.ts";
+import type { EndKind } from "../../model/ends.ts";
 import { leaseKey, type NodeLeaseRef } from "../../model/run.ts";
 import { newRecord } from "../phase.ts";
 import {
@@ -46,12 +48,23 @@ export function leasesToDelete(
     }));
 }
 
-export function tombstoneOf(record: RunRecord, deletion: Deletion): RunRecord {
+function volumeLeaseOf({ run }: RunRecord): Pick<Deletion, "volumeLease"> {
+  const [lease] = run?.leases ?? [];
+  if (!lease?.volumes?.named.length) return {};
+  const { taskId, index, node, provider, orderBefore, volumes } = lease;
+  return { volumeLease: { taskId, index, node, provider, orderBefore, volumes } };
+}
+
+/** `endKind` counts only if the record has no end. */
+export function tombstoneOf(record: RunRecord, deletion: Deletion, endKind: EndKind = "unknown"): RunRecord {
   const { id, consumer, parent, controller, name, createdAt, reuses, end, wishes } = record;
   const run = runOf(record);
-  const { kind = "unknown", at = deletion.at } = end ?? {};
+  const { kind = endKind, at = deletion.at } = end ?? {};
+  const { project, root, startedIn, repository, derivedName } = record.origin;
+  const origin = { project, root, startedIn, repository, derivedName };
   return newRecord({
-    ...{ id, consumer, parent, controller, name, createdAt, reuses, deletion },
+    ...{ id, consumer, parent, controller, name, createdAt, reuses },
+    deletion: { ...deletion, origin, ...volumeLeaseOf(record) },
     round: record.round ?? (run?.spec?.keep === undefined ? undefined : 1),
     foreign: run && {
       taskId: run.taskId,

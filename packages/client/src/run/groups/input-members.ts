@@ -1,7 +1,7 @@
 import type { AccountSigner } from "../account.ts";
 import type { InternalOverview, RunOverview } from "../overview.ts";
 import { warnOfOtherProject } from "../pick-run.ts";
-import { preferProject } from "../projects.ts";
+import { runsMeantIn } from "../projects.ts";
 import type { Origin } from "../record.ts";
 import type { RunOptions } from "../submission.ts";
 import { isGroup, type NameMatcher, pickRunOrGroup } from "./group.ts";
@@ -16,8 +16,9 @@ export async function findInputMembers(
   const runs = await access.list();
   if (!runs.some(({ sweep }) => sweep === name)) return undefined;
   const newest = (all: readonly InternalOverview[], isCalled: NameMatcher) =>
-    preferProject(
+    runsMeantIn(
       all.filter((run) => isCalled(run, name)),
+      name,
       here,
     )[0] as RunOverview;
   const found = pickRunOrGroup(runs, name, newest);

@@ -44,6 +44,7 @@ import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account, AccountSigner } from "../account.ts";
 import { findRunThatWrote } from "../after/earlier-files.ts";
+import { restoreCurves } from "../deletion/retained-curves.ts";
 import { diagnoseResume, type FailedResume } from "../failed-resume.ts";
 import { rotationWarningsOf, withCurrentTrust } from "../health/current-trust.ts";
 import { bucketOf } from "../managed/bucket.ts";
@@ -62,7 +63,7 @@ import { hasOwnError, type LastError, lastErrorIn } from "./last-error.ts";
 import { readLogs } from "./logs.ts";
 import { type Metrics, outputInMemory, type SavedOutput, searchOutput } from "./metrics.ts";
 import { readStacks, type StacksOfWorker } from "./stacks.ts";
-import { readTraining, type Training } from "./training.ts";
+import { findDeletedResumed, readTraining, type Training, type TrainingRun } from "./training.ts";
 
 /** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
 const LOG_TAIL_BYTES = 16_384;
@@ -153,6 +154,11 @@ export class RunReader {
   /** Returns the run together with those that it resumes. */
   training(): Promise<Training> {
     return readTraining(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns the run that this one resumes, if that is deleted. */
+  deletedResumed(note: TrainingRun["note"]): Promise<RunOverview | undefined> {
+    return findDeletedResumed(this.#account, { run: this.run, note });
   }
 
   /** Returns the run with a condition for each billed node that has lost trust. */
@@ -263,6 +269,8 @@ export class RunReader {
    * a copy that this machine lacks.
    */
   async curves(options: CurveOptions = {}): Promise<FoundCurves> {
+    const { deletion } = this.#run.record ?? {};
+    if (deletion !== undefined) return restoreCurves(deletion.curves ?? [], options);
     const saved = this.#savedOutput();
     const { isSuperseded, leases } = this.run;
     const isFolderMissing =

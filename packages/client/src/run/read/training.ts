@@ -6,7 +6,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import type { Account } from "../account.ts";
 import { loadRun } from "../after/predecessor.ts";
 import { readNote } from "../note.ts";
-import type { RunOverview } from "../overview.ts";
+import { type RunOverview, recordIn } from "../overview.ts";
 import type { Metrics } from "./metrics.ts";
 
 /** A setting in which a run differs from the one that it resumes. A missing value means that the setting was not set. */
@@ -24,14 +24,22 @@ export interface TrainingRun {
 
 export interface Training {
   /** The runs, oldest first. */
-  readonly runs: readonly { readonly run: RunOverview; readonly changes: readonly ChangedSetting[] }[];
+  readonly runs: readonly {
+    readonly run: RunOverview;
+    readonly isDeleted: boolean;
+    readonly changes: readonly ChangedSetting[];
+  }[];
   /** The cost of all runs so far, in token base units. */
   readonly cost: bigint;
 }
 
 /** Summarizes the runs of a training, which are given oldest first. */
 export const trainingOf = (runs: readonly TrainingRun[]): Training => ({
-  runs: runs.map((one, at) => ({ run: one.run, changes: changesBetween(runs[at - 1], one) })),
+  runs: runs.map((one, at) => ({
+    run: one.run,
+    isDeleted: isDeletedRun(one.run),
+    changes: changesBetween(runs[at - 1], one),
+  })),
   cost: runs.reduce((sum, { run }) => sum + run.cost, 0n),
 });
 
@@ -44,7 +52,20 @@ export const findRunByOrder = (
 ): RunOverview | undefined => runs.find(({ tasks }) => tasks.some(({ taskId }) => taskId === order));
 
 /** Runs on one kept machine share their order, which is all that a note names, so this machine's own knowledge comes first. */
-const resumedIdOf = ({ run, note }: TrainingRun): Hex | undefined => run.local?.resumes ?? note?.resumes;
+export const resumedIdOf = ({ run, note }: TrainingRun): Hex | undefined =>
+  run.local?.resumes ?? recordIn(run)?.deletion?.resumes ?? note?.resumes;
+
+export const isDeletedRun = (run: RunOverview): boolean => recordIn(run)?.deletion !== undefined;
+
+/** Finds the run that a run resumes, if this machine has deleted it. No listing has it, but it still counts in its training. */
+export async function findDeletedResumed(
+  account: Account,
+  later: TrainingRun,
+): Promise<RunOverview | undefined> {
+  const id = resumedIdOf(later);
+  const record = id && (await account.host.store.load(id));
+  return record?.deletion && account.overview(record);
+}
 
 /** Finds the listed run that a run resumes. */
 export function findResumedIn(runs: readonly RunOverview[], later: TrainingRun): RunOverview | undefined {
@@ -66,7 +87,8 @@ export async function traceTraining(
   let run: RunOverview | undefined = last;
   // A note can claim to resume any run, also a later one.
   while (run !== undefined && !runs.some((later) => later.run.id === run?.id)) {
-    const found: TrainingRun = { run, note: await noteOf(run).catch(() => undefined) }; // its provider may be silent
+    const note = isDeletedRun(run) ? null : await noteOf(run).catch(() => undefined); // its provider may be silent
+    const found: TrainingRun = { run, note };
     runs.unshift(found);
     run = await findResumed(found);
   }

@@ -8,9 +8,11 @@ import { type Address, type Hex, toHex } from "viem";
 import { scratchFolder, writeFiles } from "../../../../protocol/test/scratch.ts";
 import type { RunSummary } from "../../../src/chain/runs.ts";
 import type { Run } from "../../../src/model/run.ts";
+import { originOf } from "../../../src/node/origin.ts";
 import { fullAccountOf } from "../../../src/run/account-view.ts";
+import { deletedMembersOf } from "../../../src/run/deletion/deleted-members.ts";
 import { newRecord } from "../../../src/run/phase.ts";
-import type { RunRecord } from "../../../src/run/record.ts";
+import type { Origin, RunRecord, StoredTask } from "../../../src/run/record.ts";
 import { address, aNetwork, aRun, aSpec } from "../../builders.ts";
 import { key } from "../../watch-builders.ts";
 
@@ -29,6 +31,9 @@ async function machine(t: TestContext) {
   t.mock.method(account, "now", () => began + 3_600 + world.later);
   t.mock.method(market, "check", async () => undefined);
   t.mock.method(market, "runs", async () => orders.toReversed());
+  t.mock.method(account, "overview", async (record: RunRecord) =>
+    (await account.listAll()).find((run) => run.record?.id === record.id),
+  );
   t.mock.method(dekuper.allowances, "list", async () => []);
   t.mock.method(links, "ask", async (node: Address, _: string, { runs }: RequestOf<"delete">) => {
     world.asked.push(...runs.map(({ taskId, round }) => `${Number(taskId.slice(0, 10))}#${round}`));
@@ -196,5 +201,116 @@ describe("deleting a run", () => {
     await dekuper.delete([2, 3, 4, 5, 6, 7, 8].map(idOf));
     for (const text of ["", "train"]) equal((await dekuper.find(text)).id, idOf(1));
     await rejects(dekuper.delete("train"), { hint: /give its id: 0x00000001$/ });
+  });
+});
+
+describe("the name of a script", () => {
+  const project = () => ({
+    ...originOf(join(scratchFolder({ ".git/config": "[core]" }), "train.task.yaml")),
+    derivedName: "train",
+  });
+  function enter(t: TestContext, { project = "" }: Origin): void {
+    const before = process.cwd();
+    t.after(() => process.chdir(before));
+    process.chdir(project);
+  }
+
+  it("means no run of another project, however often it is typed", async (t) => {
+    const { dekuper, add } = await machine(t);
+    const [one, two, three] = [project(), project(), project()];
+    await add(1, {}, { name: "train", origin: one });
+    await add(2, {}, { name: "train", origin: two });
+    enter(t, three);
+    for (const verb of ["delete", "attach", "find"] as const)
+      await rejects(dekuper[verb]("train"), { code: "NOT_FOUND", hint: /give its id: 0x00000002$/ });
+    await rejects(dekuper.attach(""), /This project has no runs/);
+    process.chdir(one.project ?? "");
+    for (let time = 1; time <= 3; time++)
+      deepEqual((await dekuper.delete("train")).deleted, [{ id: idOf(1), name: "train" }]);
+    await rejects(dekuper.find("train"), /0x00000001\) was deleted/);
+    equal((await dekuper.find(idOf(2).slice(0, 10))).id, idOf(2));
+  });
+
+  it("is not used up by a deletion in another project", async (t) => {
+    const { dekuper, add } = await machine(t);
+    const [one, two] = [project(), project()];
+    await add(1, {}, { name: "train", origin: one });
+    await add(2, {}, { name: "train", origin: two });
+    enter(t, two);
+    await dekuper.delete("train");
+    process.chdir(one.project ?? "");
+    deepEqual((await dekuper.delete("train")).deleted, [{ id: idOf(1), name: "train" }]);
+  });
+
+  it("does not move on to a newer run that got the same name elsewhere", async (t) => {
+    const { dekuper, add } = await machine(t);
+    const one = project();
+    await add(1, {}, { name: "train", origin: one });
+    await add(2, {}, { name: "train", origin: { ...project(), derivedName: "main" } });
+    enter(t, one);
+    await dekuper.delete(idOf(1));
+    await rejects(dekuper.delete("train"), { hint: /give its id: 0x00000002$/ });
+  });
+});
+
+describe("the relatives of a deleted run", () => {
+  it("keep the curve and the total of their training, until the last of them is deleted", async (t) => {
+    const { dekuper, add } = await machine(t);
+    for (const number of [1, 2, 3]) {
+      const log = `step ${2 * number - 1} loss 0.${number}\nstep ${2 * number} loss nan accuracy 0.5\n`;
+      const folder = scratchFolder({ log, "output/model": "" });
+      await add(number, {}, { folder, resumes: number > 1 ? idOf(number - 1) : undefined });
+    }
+    const training = async () => {
+      const { runs, cost } = await dekuper.read(await dekuper.find("run-3")).training();
+      const read = (wanted: string[]) =>
+        Promise.all(runs.map(({ run }) => dekuper.read(run).metrics(wanted)));
+      return {
+        cost,
+        curves: await read([]),
+        asked: (await read(["accuracy"])).map((one) => one.get("accuracy")),
+      };
+    };
+    const retained = async () =>
+      (await fullAccountOf(dekuper).records()).filter(({ deletion }) => deletion?.curves).length;
+    const before = await training();
+    deepEqual([before.cost, before.curves.map((one) => one.get("loss")?.length)], [1_800n, [2, 2, 2]]);
+    for (const name of ["run-2", "run-1"]) {
+      await dekuper.delete(name);
+      deepEqual(await training(), before);
+    }
+    equal(await retained(), 2);
+    await dekuper.delete("run-3");
+    equal(await retained(), 0);
+  });
+
+  it("keep its cost and its failure in their sweep", async (t) => {
+    const { dekuper, add, began } = await machine(t);
+    for (const number of [1, 2]) {
+      const trial = { sweepId: "rates", sweep: "fit", number, values: { LR: `${number}` } };
+      const end = { kind: number === 1 ? "failed" : "succeeded", words: "", at: began } as const;
+      await add(number, {}, { name: `fit-${number}`, trial, end });
+    }
+    await dekuper.delete("fit-1");
+    deepEqual(deletedMembersOf(await dekuper.listBilled(), "rates", []), { cost: 600n, ends: ["failed"] });
+  });
+
+  it("are named in a question if they could no longer be repeated", async (t) => {
+    const { dekuper, add } = await machine(t);
+    for (const number of [1, 2]) await add(number);
+    const follower = aSpec({ inherits: { run: idOf(2), ancestors: [idOf(1), idOf(2)] } });
+    await add(3, {}, { task: { spec: follower } as StoredTask });
+    const sources: StoredTask["sources"] = [{ from: `run://${idOf(3)}/model`, to: "model" }];
+    await add(4, {}, { task: { spec: aSpec(), sources } as StoredTask });
+    for (const [name, needs] of [
+      ["run-1", "run-3"],
+      ["run-2", "run-3"],
+      ["run-3", "run-4"],
+    ] as const)
+      await rejects(
+        dekuper.delete(name),
+        new RegExp(`Without the files of ${name}, ${needs} can no longer be repeated`),
+      );
+    equal((await dekuper.delete(["run-2", "run-3", "run-4"])).deleted.length, 3);
   });
 });
