@@ -82,10 +82,15 @@ export async function readLegacies(
     else markContinued(byReference.get(resumedBy(run) ?? "0x"));
 
   const curvesOf = async (run: InternalOverview): Promise<Deletion["curves"]> => {
-    const search = (hasAllResults: boolean) =>
-      read(run, (one) => one.metrics([], { hasAllResults, fetchesFiles: true }), CURVES_TIMEOUT_MS);
-    const [shown, all, cached] = await Promise.all([search(false), search(true), cachedCurvesOf?.(run)]);
-    return retainCurves(joinMetrics(cached ?? new Map(), shown ?? new Map()), all ?? new Map());
+    const search = async (wanted: readonly string[], hasAllResults = false): Promise<Metrics> => {
+      const options = { hasAllResults, fetchesFiles: true };
+      return (await read(run, (one) => one.metrics(wanted, options), CURVES_TIMEOUT_MS)) ?? new Map();
+    };
+    const [shown, all, cached] = await Promise.all([search([]), search([], true), cachedCurvesOf?.(run)]);
+    // A metric gets the log's steps only if it is asked for by name.
+    const optional = [...all.keys()].filter((name) => !shown.has(name));
+    const asked = optional.length > 0 ? await search(optional) : all;
+    return retainCurves(joinMetrics(cached ?? new Map(), shown), new Map([...all, ...asked]));
   };
   const legacyOf = async (run: InternalOverview): Promise<Legacy> => {
     const own = run.record?.trial;
