@@ -47,7 +47,7 @@ export function findRunByNameOrId(
   const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {
     if (round !== undefined) return taskId.startsWith(digits) && (id.slice(66) || "-1") === round;
     // On a kept machine, an order id refers to the newest run.
-    const { job, taskId: shared } = record?.run?.rerun ?? {};
+    const { job, taskId: shared } = (record?.run ?? record?.foreign)?.rerun ?? {};
     const own = tasks.filter((task) => job === undefined || task.taskId !== shared);
     if ([{ taskId }, ...own].some((task) => task.taskId.startsWith(digits))) return !isSuperseded;
     return record?.id.startsWith(digits);

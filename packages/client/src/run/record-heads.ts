@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import { kindOf } from "./groups/record.ts";
 import type { RecordStore } from "./host.ts";
 import { hasClearSecrets } from "./older-formats/clear-secrets.ts";
-import { isUntouched, ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
+import { isRemote, isUntouched, ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 
 /** Picks the records to read, given their summaries sorted newest first. */
 export type RecordSelector = (heads: readonly RecordHead[]) => readonly RecordHead[];
@@ -19,7 +19,13 @@ export function headOf(record: RunRecord): RecordHead {
     ...ordered,
     ...(parent && { parent }),
     ...(trial && {
-      trial: { sweepId: trial.sweepId, sweep: trial.sweep, number: trial.number, kind: kindOf(trial) },
+      trial: {
+        sweepId: trial.sweepId,
+        sweep: trial.sweep,
+        number: trial.number,
+        kind: kindOf(trial),
+        ...(trial.submission && { submission: trial.submission }),
+      },
     }),
     ...(controller?.lease && { controllerOrder: controller.lease.taskId }),
     ...(isUntouched(record) && { untouched: record }),
@@ -27,6 +33,8 @@ export function headOf(record: RunRecord): RecordHead {
     ...(task?.written?.archive && { archive: task.written.archive }),
     ...((record.run?.leases[0] ?? deletion?.volumeLease)?.volumes?.named.length ? { hasVolumes: true } : {}),
     ...(end && { endKind: end.kind }),
+    ...(isRemote(record) && { isRemote: true }),
+    ...(end && !record.isDelivered && record.retries.deliver?.condition && { unstoredAt: end.at }),
     ...(deletion && {
       deletion: {
         group: deletion.group,

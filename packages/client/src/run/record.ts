@@ -13,6 +13,7 @@ import type { SnapshotCopy } from "../lease/watch/copies.ts";
 import type { Condition } from "../model/conditions.ts";
 import type { EndKind } from "../model/ends.ts";
 import type { AnsweredExposure, Holder } from "../model/exposure.ts";
+import type { GroupSubmission } from "../model/group-submission.ts";
 import type { Incident } from "../model/incidents.ts";
 import type { LeaseVerdict } from "../model/lease-outcome.ts";
 import type { WrittenTask } from "../model/provenance.ts";
@@ -103,6 +104,8 @@ export interface Trial {
   readonly isDropped?: boolean | undefined;
   /** @internal True if the user asked for this run in place of an earlier result. */
   readonly isRerun?: boolean | undefined;
+  /** @internal Set if another machine has launched it. `isStopped` means that the submission's stop flag is set. */
+  readonly submission?: (GroupSubmission & { readonly isStopped?: boolean | undefined }) | undefined;
   /** @internal Set if the group is a task with roles, and no sweep. */
   readonly replica?: ReplicaInfo | undefined;
 }
@@ -352,7 +355,7 @@ export interface RunRecord {
   readonly run?: RecordedRun | undefined;
   /** Set instead of `run` if another machine ordered the run, or if it is deleted. `later` lists the orders after the first. */
   readonly foreign?:
-    | (RunRef & Pick<Run, "rerun" | "handOver"> & { readonly later?: readonly Hex[] })
+    | (RunRef & Pick<Run, "rerun" | "handOver" | "specDigest"> & { readonly later?: readonly Hex[] })
     | undefined;
   readonly pending?: PendingOrder | undefined;
   /** True while a provider is preparing the run. */
@@ -436,7 +439,9 @@ export interface RecordHead
   readonly taskId?: Hex | undefined;
   readonly orders?: readonly Hex[] | undefined;
   readonly trial?:
-    | (Pick<Trial, "sweepId" | "sweep" | "number"> & { readonly kind: "sweep" | "list" | "roles" })
+    | (Pick<Trial, "sweepId" | "sweep" | "number" | "submission"> & {
+        readonly kind: "sweep" | "list" | "roles";
+      })
     | undefined;
   readonly controllerOrder?: Hex | undefined;
   /** Set if the run has taken over the machine of another. */
@@ -444,6 +449,10 @@ export interface RecordHead
   /** The whole record, if the run is an untouched member. */
   readonly untouched?: RunRecord | undefined;
   readonly endKind?: EndKind | undefined;
+  /** True if another machine has launched the run and supervises it. */
+  readonly isRemote?: boolean | undefined;
+  /** When the run ended, as a Unix time, if the download of its result is failing. */
+  readonly unstoredAt?: number | undefined;
   /** The name of the archive of the run's code. */
   readonly archive?: string | undefined;
   /** True if the run, deleted or not, has used a named volume. */
@@ -461,6 +470,10 @@ export const isUntouched = ({ revision, trial, task }: RunRecord): boolean =>
   revision === 0 && trial !== undefined && task !== undefined;
 
 export const runOf = ({ run, foreign }: RunRecord): KnownRun | undefined => run ?? foreign;
+
+/** Tells whether another machine has launched a run and supervises it. A managed run belongs to its controller instead. */
+export const isRemote = ({ foreign, controller, deletion }: RunRecord): boolean =>
+  foreign !== undefined && controller === undefined && deletion === undefined;
 
 /** Only the download of the machine that launched a run lets providers delete its result, because that machine may still need it. */
 export const isLaunchedHere = ({ task, controller }: RunRecord): boolean =>

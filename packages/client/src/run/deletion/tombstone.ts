@@ -44,7 +44,7 @@ export function leasesToDelete(
     .filter(({ taskId }) => !earlier.includes(taskId))
     .map(({ node, taskId, index, job, provider }) => ({
       ...{ node, taskId, index, consumer, provider },
-      round: run && (job ?? (taskId === reused ? reruns.length + 1 : 1)),
+      round: job ?? (run && (taskId === reused ? reruns.length + 1 : 1)),
     }));
 }
 
