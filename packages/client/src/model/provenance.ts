@@ -66,6 +66,12 @@ export interface WrittenTask {
   readonly git?: GitState | undefined;
   /** The folder from which the paths in `git` start. */
   readonly gitRoot?: string | undefined;
+  /** A result folder carries no file from outside this folder. */
+  readonly projectRoot?: string | undefined;
+  /** The variables from ignored env files, which a result folder has only by name. */
+  readonly privateVariables?: readonly string[] | undefined;
+  /** For a replica, the budget of its whole task with roles. */
+  readonly groupBudget?: TaskFile["budget"] | undefined;
   readonly uploads?: { readonly files: number; readonly bytes: number } | undefined;
   /** The uploaded Git repositories, each as `ADDRESS@COMMIT`. */
   readonly commits?: readonly string[] | undefined;
@@ -85,10 +91,12 @@ export interface RecordedReplica {
   readonly seat: number;
   /** The role's `replicas`, if it has that field. */
   readonly replicas?: number | undefined;
+  /** The whole task's. */
+  readonly budget?: TaskFile["budget"] | undefined;
 }
 
 /** What it takes to launch a run again, besides its provenance and its archive. */
-export interface RepeatableTask extends Pick<WrittenTask, "layout" | "archive"> {
+export interface RepeatableTask extends Pick<WrittenTask, "layout" | "archive" | "privateVariables"> {
   /** Its inputs are those from elsewhere, each at the version that the run got. A secret is only a name in `env`. */
   readonly file: TaskFile;
   /** The launcher whose file was translated, and whose rules the scripts therefore follow. */
