@@ -33,7 +33,7 @@ export interface LeaseActionDeps {
   readonly snapshots: SnapshotScheduler;
   readonly progress: Pick<CopyProgress, "note">;
   readonly volumes: LeaseVolumes;
-  readonly waste: Pick<WasteWatch, "hasDiverged" | "hasLoggedLoss">;
+  readonly waste: Pick<WasteWatch, "hasDiverged" | "hasLoggedLoss" | "lossEvidenceOf">;
   /** Fires when the daemon stops. It ends the background work of actions. */
   readonly signal: AbortSignal;
 }

@@ -70,10 +70,12 @@ export async function storeAndSignResult(
   );
   await blobs.sync(pin);
   // Only now has all of the log been read.
+  const losses = judged().hasDiverged ? deps.waste.lossEvidenceOf(record, true) : undefined;
+  if (losses !== undefined) journal.recordDivergedEnd(record, losses);
   const isLossUnseen =
     isLossJudged && !deps.waste.hasLoggedLoss(record) && outcomeOf(judged(), record.stopCause) === "Success";
   const verdict =
-    isLossUnseen && (await hasDivergedInFiles(output, taskKey, read))
+    isLossUnseen && (await hasDivergedInFiles(output, taskKey, read, limit))
       ? { ...run, hasDiverged: true as const }
       : judged();
   const result = await signResult({ ...record, inputs: key.inputs }, verdict, delivery, deps);

@@ -6,6 +6,7 @@
  * Whenever the pods vanish, only the largest scratch folders are missing.
  */
 
+import type { LossEvidence } from "../storage/journal/divergence.ts";
 import type { LeaseRecord, StoredSnapshot } from "../storage/journal/leases.ts";
 import { currentSnapshotOf, hasSameBundles } from "../storage/journal/snapshots.ts";
 import { type BundleCopier, type BundleDeps, type CopyJob, SNAPSHOT_FOLDERS } from "./bundles.ts";
@@ -20,6 +21,8 @@ const SCRATCH_GROWTH_PER_PASS = 8;
 export interface SavedStepDeps {
   /** Returns the training step that a lease had reached at a time, in Unix milliseconds. */
   readonly stepAt?: (lease: LeaseRecord, timeMs: number) => number | undefined;
+  /** Returns what a lease's log says about its saves. `hasEnded` means that the commands have exited. */
+  readonly lossesOf?: (lease: LeaseRecord, hasEnded: boolean) => LossEvidence | undefined;
 }
 
 /** Returns the scratch budget of each pass before the complete one. There are none unless a worker has much to send. */
@@ -52,6 +55,7 @@ export async function copySnapshot(
     allocator,
     log,
     stepAt,
+    lossesOf,
   }: Pick<BundleDeps, "journal" | "blobs" | "allocator" | "log"> & SavedStepDeps,
 ): Promise<StoredSnapshot | undefined> {
   const lease = journal.find(given) ?? given;
@@ -90,7 +94,12 @@ export async function copySnapshot(
   };
   const hasNews = !hasSameBundles(taken, current);
   if (hasNews || frozen.hasEnded || taken.kind === "commit" || before.fallback !== undefined)
-    journal.recordSnapshot(lease, taken, steps !== undefined && steps.last > steps.first);
+    journal.recordSnapshot(
+      lease,
+      taken,
+      steps !== undefined && steps.last > steps.first,
+      lossesOf?.(before, frozen.hasEnded),
+    );
   for (const folder of SNAPSHOT_FOLDERS) {
     const { digest, size } = taken[folder] ?? {};
     if (digest !== undefined && digest !== current[folder]?.digest)

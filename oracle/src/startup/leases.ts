@@ -124,6 +124,7 @@ export function runLeases(
     ...shared,
     stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
     stepAt: (record, timeMs) => times.stepAt(record, timeMs),
+    lossesOf: (record, hasEnded) => waste.lossEvidenceOf(record, hasEnded),
     intervalMs: config.snapshotInterval * 1000,
     onCopied: (lease, copy) =>
       journal.recordSlowCopy(

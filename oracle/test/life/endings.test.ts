@@ -31,6 +31,11 @@ describe("a run ends", { concurrency: 3 }, () => {
       "Diverged",
     ],
     [
+      "a CSV file of several megabytes ends in NaN",
+      { "metrics.csv": csv(...Array(8).fill(long).flat(), "nan", "nan").replace("loss", "train/box_loss") },
+      "Diverged",
+    ],
+    [
       "a long CSV file has two overflows, one of them last",
       { "metrics.csv": csv(...long, "nan", "1", "1", "inf") },
       "Success",

@@ -238,14 +238,15 @@ export {
 } from "./sealed/tree.ts";
 export { type CapabilityRange, formatCapability, hasCapability, parseCapability } from "./task/capability.ts";
 export { thinned } from "./task/curves/curves.ts";
+export { haveCurvesDiverged, isDiverged, type NonFiniteLosses } from "./task/curves/divergence.ts";
 export { curvesCsv } from "./task/curves/export.ts";
 export type { FileContent } from "./task/curves/file-content.ts";
-export { LogCurves, lossesInLine } from "./task/curves/log.ts";
+export { LogCurves } from "./task/curves/log.ts";
+export { LogLosses } from "./task/curves/log-losses.ts";
 export {
   curveNamed,
   directionOf,
   isSpeedName,
-  isTrainingLoss,
   spellingsOf,
 } from "./task/curves/metric-names.ts";
 export {
@@ -572,6 +573,7 @@ export {
 export {
   describeSnapshot,
   hasSkippedCheckpoint,
+  isBeforeDivergence,
   isFallbackBetter,
   overdueWarning,
   restartOutputOf,

@@ -9,7 +9,7 @@ import { isConcealed, type LocalRun } from "@dekuper/client/internal/runs";
 import { projectFiles } from "@dekuper/client/node";
 import { localCluesIn } from "@dekuper/client/node/internal/remedies";
 import { findPackageRemedy } from "@dekuper/project/packages";
-import { shellQuote } from "@dekuper/protocol";
+import { isBeforeDivergence, shellQuote } from "@dekuper/protocol";
 import { hasFlag, mapFlag, plainCommandOf } from "../../base/command-line.ts";
 import type { CommandContext } from "../../context/context.ts";
 import type { Session } from "../../context/session.ts";
@@ -78,8 +78,10 @@ export async function explainEnd(context: CommandContext, run: RunOverview, end:
   const isFollowUp = /^dekuper (predict|export) /.test(rerun.again);
   const isKeepable =
     !isFollowUp && (run.controller ?? local.trial ?? spec.checkpoints ?? spec.providers) === undefined;
+  // Any other save of a diverged run has the NaN in its weights.
+  const isSound = kind !== "diverged" || isBeforeDivergence(await reader.status().catch(() => undefined));
   const resume =
-    end.canResume && (kind !== "failed" || hasProgressed(run))
+    end.canResume && isSound && (kind !== "failed" || hasProgressed(run))
       ? await resumeCommandOf(session, run, rerun)
       : undefined;
   // A kept machine still has the files, whereas `--resume` takes a new one.

@@ -50,8 +50,8 @@ export function nextStepsOf(run: EndedRun, remedy: Remedy | undefined): NextStep
     !isStepEnough && (setting ?? command ?? script) === undefined && REPEATING_ENDS.includes(kind);
   const isDebugged = isUncured && kind === "failed" && machine === "keepable";
 
-  // The save of a diverged run has the NaN in its weights, and a script that began again has overwritten its best one.
-  let line = kind === "diverged" ? run.again : (run.resume ?? run.again);
+  let line = run.resume ?? run.again;
+  // A script that began again has overwritten its best save.
   if (kind === "cannot-finish" && run.resume !== undefined) line = withOptions(line, "--earlier");
   const duration =
     setting?.name === "duration"

@@ -47,9 +47,9 @@ describe("next:", () => {
       assert.deepEqual(next(changes), ["fix the cause, then", FAILED.again]);
   });
 
-  it("resumes from no save that has diverged, or that a restart from zero has written", () => {
+  it("resumes after a fix of a divergence, but from no save that a restart from zero has written", () => {
     const resume = "dekuper run --resume -- a";
-    assert.deepEqual(next({ kind: "diverged", resume }), ["fix the cause, then", FAILED.again]);
+    assert.deepEqual(next({ kind: "diverged", resume }), ["fix the cause, then", resume]);
     assert.equal(next({ kind: "cannot-finish", resume }).at(-1), "dekuper run --resume --earlier -- a");
   });
 

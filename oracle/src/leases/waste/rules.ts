@@ -5,15 +5,17 @@ import {
   formatSeconds,
   isWasteAllowed,
   type KnownEndReason,
+  type LogLosses,
   type Reached,
   type TaskSpec,
 } from "@dekuper/protocol";
-import type { NonFiniteLosses } from "../progress/loss-reader.ts";
+import type { Divergence } from "../../storage/journal/leases.ts";
 import { findLostFinish } from "./began-again.ts";
 import type { WorkerLoad } from "./worker-load.ts";
 
-/** A loss has diverged after this many steps in a row. While it may yet recover, an alert waits for more. */
-export const DIVERGED_STEPS = 2;
+/** A run is stopped once its log has shown a NaN loss for this long. */
+export const DIVERGED_SECONDS = 300;
+/** While a loss may yet recover, an alert waits for this much. A stop needs as many steps. */
 const DIVERGENCE_ALERT = { steps: 3, seconds: 10 } as const;
 const UNUSED_GPU_SECONDS = { alert: 600, stop: 1_800 } as const;
 /** The time to extend a run that began again. */
@@ -33,9 +35,9 @@ export interface WasteFacts {
   readonly given?: Reached | undefined;
   /** Until the command's time limit. */
   readonly secondsLeft: number;
-  readonly nonFinite?: NonFiniteLosses | undefined;
-  /** For how long the log has had training losses. */
-  readonly trainedSeconds: number;
+  readonly divergence?: Divergence | undefined;
+  /** What the log has shown since the daemon's start. */
+  readonly losses?: Pick<LogLosses, "nonFinite" | "heldSeconds" | "trainedSeconds"> | undefined;
   /** The loads of the running workers. Undefined for one whose GPUs are not measured. */
   readonly loads: readonly (WorkerLoad | undefined)[];
   readonly hasUsedGpu: boolean;
@@ -45,23 +47,30 @@ export interface WasteFacts {
   readonly foundAt: ReadonlyMap<string, number>;
 }
 
-export type Waste = { readonly message: string } & (
-  | { readonly kind: KnownEndReason; readonly mustStop: boolean }
-  | { readonly kind: "diverged"; readonly mustStop: false }
-);
+export interface Waste {
+  readonly kind: KnownEndReason;
+  readonly message: string;
+  readonly mustStop: boolean;
+}
 
 export const findWaste = (facts: WasteFacts): Waste[] =>
   [diverged, cannotFinish, trainsOnCpu, underused, unattended].flatMap((rule) => rule(facts) ?? []);
 
-export const hasDiverged = (losses: NonFiniteLosses | undefined): boolean =>
-  losses !== undefined && losses.steps >= DIVERGED_STEPS;
-
-function diverged({ nonFinite, now, spec }: WasteFacts): Waste | undefined {
-  const { steps = 0, since = now } = nonFinite ?? {};
+/** Only the time between NaN lines counts, because a script that has fallen silent may be training on. */
+function diverged({ divergence, losses, now, spec }: WasteFacts): Waste | undefined {
+  const kind = "diverged";
+  const { steps = 0, since = now } = divergence ?? {};
   if (steps < DIVERGENCE_ALERT.steps || now - since < DIVERGENCE_ALERT.seconds) return undefined;
-  const fate = isWasteAllowed(spec.env, "diverged") ? "" : ", and counts as failed unless the loss recovers";
-  const message = `The training has diverged: its loss stays NaN or infinite. The run continues${fate}.`;
-  return { kind: "diverged", message, mustStop: false };
+  const fact = "The training has diverged: its loss stays NaN or infinite.";
+  if (isWasteAllowed(spec.env, kind)) return { kind, message: `${fact} The run continues.`, mustStop: false };
+  const { nonFinite, heldSeconds = 0 } = losses ?? {};
+  const seconds =
+    nonFinite && nonFinite.steps >= DIVERGENCE_ALERT.steps ? nonFinite.until - nonFinite.since : 0;
+  return {
+    kind,
+    message: `${fact} After ${formatSeconds(DIVERGED_SECONDS)} of that, the run stops.`,
+    mustStop: seconds >= Math.max(DIVERGED_SECONDS, 2 * heldSeconds),
+  };
 }
 
 function cannotFinish(facts: WasteFacts): Waste | undefined {
@@ -78,12 +87,15 @@ function cannotFinish(facts: WasteFacts): Waste | undefined {
 }
 
 /** Samples can miss the short kernels of a small model, so only a GPU without a CUDA context counts as unused. */
-function trainsOnCpu({ loads, hasUsedGpu, trainedSeconds, attempts, spec }: WasteFacts): Waste | undefined {
+function trainsOnCpu({ loads, hasUsedGpu, losses, attempts, spec }: WasteFacts): Waste | undefined {
   const kind = "trains-on-cpu";
   const { steps, pace } = attempts.at(-1) ?? {};
   if (hasUsedGpu || loads.length === 0 || (steps ?? pace) === undefined || isWasteAllowed(spec.env, kind))
     return undefined;
-  const seconds = Math.min(trainedSeconds, ...loads.map((load) => (load ? load.at - load.measuredSince : 0)));
+  const seconds = Math.min(
+    losses?.trainedSeconds ?? 0,
+    ...loads.map((load) => (load ? load.at - load.measuredSince : 0)),
+  );
   if (seconds < UNUSED_GPU_SECONDS.alert) return undefined;
   return {
     kind,

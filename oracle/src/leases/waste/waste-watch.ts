@@ -7,6 +7,7 @@ import {
   type Alert,
   type Digest,
   endedBecause,
+  isWasteAllowed,
   type LeaseRef,
   type RunningLease,
   USAGE_GAP_SECONDS,
@@ -16,12 +17,13 @@ import type { Clock } from "../../base/clock.ts";
 import { leaseName } from "../../base/lease-name.ts";
 import { errorFields, type OracleLog } from "../../base/log.ts";
 import type { LeaseObservation } from "../../cluster/driver.ts";
+import type { LossEvidence } from "../../storage/journal/divergence.ts";
 import type { LeaseJournal, LeaseRecord } from "../../storage/journal/leases.ts";
 import type { AttemptTimes } from "../progress/attempt-times.ts";
-import { LossReader, type NonFiniteLosses } from "../progress/loss-reader.ts";
 import { EMPTY_GPU_MIB } from "../progress/unused-gpu.ts";
 import type { TaskDataStore } from "../task-data.ts";
-import { findWaste, hasDiverged, type WasteFacts, type WasteSpec } from "./rules.ts";
+import { LossWatch } from "./loss-watch.ts";
+import { findWaste, type WasteFacts, type WasteSpec } from "./rules.ts";
 import { gpuUseOf, isCurrent, type WorkerLoad, withSample } from "./worker-load.ts";
 
 export interface WasteWatchDeps {
@@ -50,8 +52,8 @@ interface WatchedRun {
   readonly round: number | undefined;
   spec?: WasteSpec;
   specAskedAt: number;
-  /** Both by rank. */
-  readonly losses: Map<number, LossReader>;
+  readonly losses: LossWatch;
+  /** By rank. */
   readonly loads: Map<number, WorkerLoad | undefined>;
   hasUsedGpu: boolean;
   trafficBytes: number;
@@ -74,11 +76,7 @@ export class WasteWatch {
 
   /** Scans the next bytes of a worker's log. Some frameworks print the loss only on their last rank. */
   read(lease: LeaseRef, rank: number, bytes: Uint8Array): void {
-    const { losses } = this.runs.get(leaseName(lease)) ?? {};
-    if (losses === undefined) return;
-    const reader = losses.get(rank) ?? new LossReader();
-    losses.set(rank, reader);
-    reader.read(bytes, this.deps.clock.now() / 1000);
+    this.runs.get(leaseName(lease))?.losses.read(rank, bytes, this.deps.clock.now() / 1000);
   }
 
   /** Takes a sample of a running worker. */
@@ -123,10 +121,10 @@ export class WasteWatch {
       since: facts.foundAt.get(kind) ?? facts.now,
       message,
     }));
-    const divergence = this.divergenceOf(record);
+    const { divergence } = facts;
     if (divergence?.since !== record.divergence?.since) journal.recordDivergence(record, divergence);
     const due = found.find(({ mustStop }) => mustStop);
-    if (!due?.mustStop) return record;
+    if (due === undefined) return record;
     journal.recordStop(record, "waste", endedBecause(due.kind, "node"));
     log.info({ lease: leaseName(record), reason: due.kind }, "lease-wasted");
     return journal.find(record) ?? record;
@@ -139,11 +137,19 @@ export class WasteWatch {
 
   /** Tells whether the latest losses in a worker's log are NaN or infinite. */
   hasDiverged(record: LeaseRecord): boolean {
-    return this.divergenceOf(record) !== undefined;
+    return this.runOf(record).losses.divergenceOf(record) !== undefined;
   }
 
   hasLoggedLoss(record: LeaseRecord): boolean {
-    return (mainLossOf(this.runOf(record))?.lines ?? 0) > 0;
+    return this.runOf(record).losses.main !== undefined;
+  }
+
+  /** Returns what the log says about a run's saves. Undefined if it has no loss, or if the user expects NaN. */
+  lossEvidenceOf(record: LeaseRecord, hasEnded: boolean): LossEvidence | undefined {
+    const { spec, losses } = this.runOf(record);
+    if (spec !== undefined && isWasteAllowed(spec.env, "diverged")) return undefined;
+    const evidence = losses.evidenceOf(record, this.deps.clock.now() / 1000, hasEnded);
+    return evidence && { ...evidence, isDiverged: evidence.isDiverged && spec !== undefined };
   }
 
   /** Returns what a lab's board shows of a lease. */
@@ -170,20 +176,13 @@ export class WasteWatch {
       attempts: times.of(record),
       given: record.key?.reached,
       secondsLeft: secondsLeft(record, spec.duration),
-      nonFinite: this.divergenceOf(record),
-      trainedSeconds: mainLossOf(run)?.trainedSeconds ?? 0,
+      divergence: run.losses.divergenceOf(record),
+      losses: run.losses.main,
       loads: this.loadsOf(record),
       hasUsedGpu: run.hasUsedGpu,
       releaseAfter: this.isIdle(record) && this.isWanted(record) ? releaseAfter() : undefined,
       foundAt: new Map(run.alerts.map(({ kind, since }) => [kind, since])),
     };
-  }
-
-  /** Until a log has shown more losses since the daemon's start, the journal's verdict stands. */
-  private divergenceOf(record: LeaseRecord): NonFiniteLosses | undefined {
-    const { lines = 0, nonFinite } = mainLossOf(this.runOf(record)) ?? {};
-    if (lines > 0 && nonFinite === undefined) return undefined;
-    return hasDiverged(nonFinite) ? nonFinite : record.divergence;
   }
 
   /** A simulated GPU never has any load, so it counts as not measured. */
@@ -262,7 +261,7 @@ export class WasteWatch {
     const run: WatchedRun = {
       round,
       specAskedAt: 0,
-      losses: new Map(),
+      losses: new LossWatch(),
       loads: new Map(),
       hasUsedGpu: samples.some(
         ([, , percent, memoryMiB]) => (percent ?? 0) > 0 || (memoryMiB ?? 0) >= EMPTY_GPU_MIB,
@@ -279,10 +278,6 @@ export class WasteWatch {
     return Math.floor(this.deps.clock.now() / 1000);
   }
 }
-
-/** Returns the reader of the worker that logs the loss most often. */
-const mainLossOf = ({ losses }: WatchedRun): LossReader | undefined =>
-  [...losses.values()].sort((one, other) => other.lines - one.lines)[0];
 
 /** Tells whether the current attempt's commands run, and nobody has told them to end. */
 export const isRunning = (

@@ -288,9 +288,15 @@ export class DiskAllocator {
   private async dropPreviousCheckpoints(): Promise<void> {
     const { journal, blobs } = this.deps;
     for (const record of journal.live()) {
-      const { previousCheckpoint, previous, ...rest } = record;
-      if ((previousCheckpoint ?? previous) === undefined) continue;
-      const spare = { checkpoint: [previousCheckpoint, previous?.checkpoint], output: [previous?.output] };
+      const { previousCheckpoint, previous, ...others } = record;
+      // The last save from before a NaN is needed only while there is one.
+      const sound = record.divergence === undefined ? record.sound : undefined;
+      if ((previousCheckpoint ?? previous ?? sound) === undefined) continue;
+      const rest = sound === undefined ? others : { ...others, sound: undefined };
+      const spare = {
+        checkpoint: [previousCheckpoint, previous?.checkpoint, sound?.checkpoint],
+        output: [previous?.output, sound?.output],
+      };
       for (const folder of ["checkpoint", "output"] as const) {
         const needed = bundleAndTreeDigests(...retainedBundlesOf(rest, folder));
         const alone = [...bundleAndTreeDigests(...spare[folder])].filter((digest) => !needed.has(digest));
@@ -298,6 +304,7 @@ export class DiskAllocator {
       }
       journal.recordSuperseded(record, "previous");
       journal.recordSuperseded(record, "previousCheckpoint");
+      if (sound !== undefined) journal.recordSuperseded(record, "sound");
     }
   }
 }

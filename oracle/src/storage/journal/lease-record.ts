@@ -134,6 +134,14 @@ export interface EarlierAttemptSave {
   readonly seconds: number;
 }
 
+/** A training loss that has been NaN or infinite since a Unix time, for at least `steps` steps. */
+export interface Divergence {
+  readonly since: number;
+  readonly steps: number;
+  /** Files written until this time, in Unix milliseconds, are from before. Undefined if the loss was never finite. */
+  readonly soundUntilMs?: number | undefined;
+}
+
 /** How a run's commands ended, stored in the journal because the pods may disappear. Times are in Unix seconds. */
 export interface EndedRun {
   /** Exit code of the first command that failed; 0 if none did. */
@@ -247,8 +255,8 @@ export interface LeaseRecord {
   readonly strikes: number;
   /** The task's `retries`, how many of them are used, and the attempt that the latest one started. */
   readonly retries?: { readonly limit: number; readonly used: number; readonly attempt?: number } | undefined;
-  /** Set while the training loss stays NaN or infinite: since which Unix time, and for at least how many steps. */
-  readonly divergence?: { readonly since: number; readonly steps: number } | undefined;
+  /** Set while the training loss stays NaN or infinite. */
+  readonly divergence?: Divergence | undefined;
   /** The latest hang that has ended an attempt, the last step of that attempt, and how many hangs the run has had. */
   readonly hang?: {
     readonly alert: Alert;
@@ -281,6 +289,8 @@ export interface LeaseRecord {
   readonly fallback?: StoredSnapshot | undefined;
   /** The last snapshot from before the script's newest save, in case that save does not load. */
   readonly previous?: StoredSnapshot | undefined;
+  /** The newest snapshot that is known to be from before any NaN loss. */
+  readonly sound?: StoredSnapshot | undefined;
   /** The first copy that took longer than an eviction would allow. */
   readonly slowCopy?: RunStatus["slowCopy"];
   /** A newer snapshot that can be downloaded but is not safe to resume from, and the attempt that produced it. */

@@ -15,6 +15,7 @@ import {
 } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
+import { changesForJudgedSnapshot, changesForLateDivergence, type LossEvidence } from "./divergence.ts";
 import { fromJson, toJson } from "./json.ts";
 import type {
   EarlierAttemptSave,
@@ -293,8 +294,17 @@ export class LeaseJournal {
    * Records a snapshot whose chunks are already pinned. `hasStepped` is true if the attempt's log shows training steps
    * advancing.
    */
-  recordSnapshot(lease: LeaseRef, snapshot: StoredSnapshot, hasStepped = false): void {
-    this.change(lease, (facts) => changesForSnapshot(facts, snapshot, hasStepped));
+  recordSnapshot(lease: LeaseRef, snapshot: StoredSnapshot, hasStepped = false, losses?: LossEvidence): void {
+    this.change(lease, (facts) =>
+      losses === undefined
+        ? changesForSnapshot(facts, snapshot, hasStepped)
+        : changesForJudgedSnapshot(facts, snapshot, hasStepped, losses),
+    );
+  }
+
+  /** Records that the run has ended with a NaN loss, so that a resume takes its last save from before. */
+  recordDivergedEnd(lease: LeaseRef, losses: LossEvidence): void {
+    this.change(lease, (facts) => changesForLateDivergence(facts, losses));
   }
 
   /** Records the snapshot that the lease started from. Its chunks must already be pinned. */
@@ -303,7 +313,7 @@ export class LeaseJournal {
   }
 
   /** Removes a superseded copy of the workers' files from the lease's record. */
-  recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "previous" | "earlier"): void {
+  recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "previous" | "earlier" | "sound"): void {
     this.change(lease, () => ({ [copies]: undefined }));
   }
 

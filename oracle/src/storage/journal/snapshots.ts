@@ -133,7 +133,7 @@ export function retainedBundlesOf(
   facts: LeaseSnapshotState,
   folder: "checkpoint" | "output",
 ): (StoredBundle | undefined)[] {
-  return [facts, facts.earlier, facts.fallback, facts.newer, facts.previous].map(
+  return [facts, facts.earlier, facts.fallback, facts.newer, facts.previous, facts.sound].map(
     (snapshot) => snapshot?.[folder],
   );
 }
@@ -141,7 +141,7 @@ export function retainedBundlesOf(
 export const hasSameBundles = (one: StoredSnapshot, other: StoredSnapshot): boolean =>
   one.checkpoint?.digest === other.checkpoint?.digest && one.output?.digest === other.output?.digest;
 
-const asCurrentSnapshot = ({
+export const asCurrentSnapshot = ({
   checkpoint,
   output,
   ...snapshot

@@ -39,7 +39,10 @@ function watch(spec: Partial<WasteSpec> = {}, deps: Partial<WasteWatchDeps> = {}
         find: () => world.record,
         live: () => [world.record],
         recordStop: (_, stopCause, reason) =>
-          Object.assign(world, { stopped: reason, record: { ...world.record, stopCause } }),
+          Object.assign(world, {
+            stopped: reason,
+            record: { ...world.record, stopCause, stopReason: reason },
+          }),
         recordDivergence: (_, divergence) =>
           Object.assign(world, { record: { ...world.record, divergence } }),
       },
@@ -93,15 +96,50 @@ function watch(spec: Partial<WasteSpec> = {}, deps: Partial<WasteWatchDeps> = {}
 const training = (minute: number) => `step ${minute} loss 1.5`;
 
 describe("a loss that stays NaN", () => {
-  it("is reported until it recovers, and never stops the run", async () => {
-    const run = watch();
-    run.stats = () => ({ gpus: [gpu(90)] });
-    run.log = (minute) => `step ${minute} loss ${minute < 2 || minute > 60 ? 1.5 : "nan"}`;
+  const busy = (spec: Partial<WasteSpec>, log: (minute: number) => string) =>
+    Object.assign(watch(spec), { log, stats: () => ({ gpus: [gpu(90)] }) });
+  const nanBetween = (from: number, to: number) => (minute: number) =>
+    `step ${minute} loss ${minute < from || minute > to ? 1.5 : "nan"}`;
+
+  it("is reported, and stops the run after five minutes", async () => {
+    const run = busy({}, nanBetween(2, 99));
     assert.deepEqual(
-      [await run.pass(3), await run.pass(2), await run.pass(56), await run.pass(1)],
-      ["", "diverged", "diverged", ""],
+      [await run.pass(3), await run.pass(2), await run.pass(2), await run.pass(1)],
+      ["", "diverged", "diverged", "stopped: diverged"],
     );
+  });
+
+  it("vouches for the saves that are nearer to the last finite line, whatever the stopped script prints", async () => {
+    const run = busy({}, nanBetween(2, 7));
+    const start = run.now;
+    await run.pass(10);
+    assert.deepEqual(run.waste().lossEvidenceOf(run.record, true), {
+      soundUntilMs: (start + 149) * 1_000,
+      isDiverged: true,
+    });
+  });
+
+  it("is only reported, until it recovers, if that is allowed", async () => {
+    const run = busy({ env: { ALLOWED_FINDINGS: "diverged" } }, nanBetween(2, 60));
+    assert.equal(await run.pass(61), "diverged");
+    assert.equal(run.waste().lossEvidenceOf(run.record, true), undefined);
+    assert.equal(await run.pass(1), "");
     assert.equal(run.record.divergence, undefined);
+  });
+
+  it("stops no run in which it recovers every five minutes", async () =>
+    assert.equal(await busy({}, (minute) => nanBetween(1, 5)(minute % 6)).pass(61), ""));
+
+  it("neither stops a run that falls silent, nor holds back its saves", async () => {
+    const run = busy({}, (minute) => (minute < 5 ? nanBetween(2, 9)(minute) : ""));
+    assert.equal(await run.pass(60), "diverged");
+    assert.equal(run.waste().lossEvidenceOf(run.record, false)?.isDiverged, false);
+  });
+
+  it("stops no run whose progress bar shows each value for ten minutes, one of them NaN", async () => {
+    const values = ["2.5", "2.4", "nan", "2.3"];
+    const bar = (minute: number) => ` 5%|#  | ${minute}/900 [loss=${values[Math.floor(minute / 10)]}]`;
+    assert.equal(await busy({}, bar).pass(40), "");
   });
 
   it("is remembered by a restarted daemon", async () => {

@@ -3,6 +3,7 @@ import {
   type Digest,
   type EndReason,
   hasSkippedCheckpoint,
+  isBeforeDivergence,
   jobRefOf,
   type ResultStatement,
   type RunStatus,
@@ -62,6 +63,8 @@ export interface FetchedRun extends DownloadSummary, SignedResult {
         readonly isCut: boolean;
         readonly hasOutput: boolean;
         readonly isSkipped?: boolean | undefined;
+        /** True if the snapshot is the last one from before the loss turned NaN. */
+        readonly isBeforeNan?: boolean | undefined;
         readonly step?: number | undefined;
       }
     | undefined;
@@ -206,6 +209,7 @@ export async function fetchRun(options: {
           isCut: isCutShort,
           hasOutput,
           ...(isSkipped && { isSkipped }),
+          ...(behind.some(({ status }) => isBeforeDivergence(status)) && { isBeforeNan: true }),
           step: behind[0].status.snapshot?.step,
         },
       }),

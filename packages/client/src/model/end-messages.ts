@@ -1,5 +1,6 @@
 import {
   type EndReason,
+  isBeforeDivergence,
   type KnownEndReason,
   type KnownStopper,
   type Message,
@@ -66,6 +67,13 @@ export const describePreemption = (canMove: boolean): string =>
 export const describeEnd = (status: EndReport | undefined): string => plainText(endMessage(status));
 
 export function endMessage(status: EndReport | undefined): Message {
+  const outcome = outcomeMessage(status);
+  return isBeforeDivergence(status)
+    ? msg`${outcome} The last save from before the NaN is kept, and a resumed run starts from it.`
+    : outcome;
+}
+
+function outcomeMessage(status: EndReport | undefined): Message {
   const { result, left, ended } = status ?? {};
   if (result !== undefined) {
     const { outcome, exitCode } = result.statement;

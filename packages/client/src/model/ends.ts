@@ -12,6 +12,7 @@ import type {
   Refusal,
   RefusalReason,
   ResultStatement,
+  RunStatus,
 } from "@dekuper/protocol";
 
 /** How one kind of ending is shown and handled. */
@@ -47,7 +48,7 @@ const RULES = {
     isFailure: true,
     label: "diverged",
     next: "resume",
-    words: "The training diverged: its loss was NaN or infinite when the command ended.",
+    words: "The training diverged: its loss stayed NaN or infinite.",
   },
   "out-of-memory": {
     isFailure: true,
@@ -235,6 +236,7 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   replaced: "replaced",
   idle: "idle",
   stuck: "stuck",
+  diverged: "diverged",
   "cannot-finish": "cannot-finish",
   "trains-on-cpu": "trains-on-cpu",
   underused: "underused",
@@ -274,6 +276,7 @@ export interface EndReport {
   readonly result?: { readonly statement: Pick<ResultStatement, "outcome" | "exitCode"> } | undefined;
   readonly left?: Refusal | undefined;
   readonly ended?: EndReason | undefined;
+  readonly newer?: RunStatus["newer"];
 }
 
 /** Tells whether a node has ended its lease because the task's key did not arrive. */

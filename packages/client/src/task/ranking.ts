@@ -6,7 +6,7 @@
  */
 
 import { ARRAY_INDEX_VARIABLE } from "@dekuper/project/slurm";
-import { curveNamed, isTrainingLoss, type MetricPoint, spellingsOf, thinned } from "@dekuper/protocol";
+import { curveNamed, haveCurvesDiverged, type MetricPoint, spellingsOf, thinned } from "@dekuper/protocol";
 import { defaultMetricOf, type MetricGoal, readGoal } from "./metric-goal.ts";
 import { COMMAND_KEY, type TrialValues } from "./trials.ts";
 
@@ -99,10 +99,12 @@ export function rankTrials<Trial extends TrialMetrics>(
       (best, point) => (goal.direction && costOf(point.value) < costOf(best?.value) ? point : best),
       undefined,
     );
+    const hasNoValue = value !== undefined && !Number.isFinite(value);
     return {
       ...trial,
       ...{ value, peak, score: goal.rankedBy === "best" ? (peak?.value ?? value) : value },
-      isDiverged: trial.endKind === "diverged" || (isRanked && hasDiverged(trial.figures, goal.metric)),
+      isDiverged:
+        trial.endKind === "diverged" || (isRanked && (hasNoValue || haveCurvesDiverged(trial.figures))),
       isFailed: !["succeeded", ...EARLY_STOP_KINDS].includes(trial.endKind ?? "succeeded"),
     };
   });
@@ -160,14 +162,4 @@ function meansOf<Trial extends TrialMetrics>(
       deviation: count > 1 ? Math.sqrt(squares / (count - 1)) : undefined,
     };
   });
-}
-
-/** Returns true if the metric or a loss ends in NaN or infinity. A secondary loss that was never finite is ignored as unused. */
-function hasDiverged(figures: Curves, metric: string): boolean {
-  const hasValue = ({ value }: MetricPoint): boolean => Number.isFinite(value);
-  return [...figures].some(
-    ([name, points]) =>
-      !points.slice(-1).every(hasValue) &&
-      (name === metric || isTrainingLoss(name) || (/loss/i.test(name) && points.some(hasValue))),
-  );
 }

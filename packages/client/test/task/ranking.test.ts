@@ -52,10 +52,16 @@ describe("the ranking of trials", () => {
     assert.equal(ranking.best?.value, 0.5);
   });
 
-  it("sees a diverged loss behind another metric, but not one that never had a value", () => {
+  it("sees a diverged loss behind another metric, but neither a validation loss nor a term that never had a value", () => {
+    const nan = Number.NaN;
     const trials = [
-      trial("high", { "val/acc": [0.9], val_loss: [1, Number.NaN] }),
-      trial("low", { "val/acc": [0.5], mask_loss: [Number.NaN] }),
+      trial("high", { "val/acc": [0.9], model_loss: [1, nan, nan] }),
+      trial("low", {
+        "val/acc": [0.5],
+        ce_loss: [3, 2, 1],
+        mask_loss: [nan, nan, nan],
+        val_loss: [1, nan, nan],
+      }),
     ];
     const ranking = rankTrials(trials, "acc");
     assert.deepEqual([ranking.metric, orderOf(ranking)], ["val/acc", "low,high"]);

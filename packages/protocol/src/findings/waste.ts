@@ -6,7 +6,8 @@ export const WASTE_FINDINGS = {
     consequence: "end",
     about: "task",
     isInPod: true,
-    summary: "The training loss was NaN or infinite when the command ended. The run counts as failed.",
+    summary:
+      "The training loss has stayed NaN or infinite for five minutes, or until the command ended. The run fails, and its last save from before stays.",
   },
   "cannot-finish": {
     consequence: "end",

@@ -10,6 +10,7 @@ export type KnownEndReason =
   | "replaced"
   | "idle"
   | "stuck"
+  | "diverged"
   | "cannot-finish"
   | "trains-on-cpu"
   | "underused"

@@ -146,7 +146,7 @@ export const savedProgressSchema = z.object({
 export type Reached = z.output<typeof savedProgressSchema>;
 
 /**
- * What triggered a snapshot. Restarts never use `cut`, `unsaved` or `skipped` snapshots.
+ * What triggered a snapshot. Restarts never use `cut`, `unsaved`, `skipped` or `diverged` snapshots.
  * - `start`: the lease was started from this snapshot
  * - `commit`: the script requested it
  * - `end`: the commands succeeded, or saved on SIGTERM
@@ -155,8 +155,19 @@ export type Reached = z.output<typeof savedProgressSchema>;
  * - `cut`: the commands ended while they were saving
  * - `unsaved`: the commands ended during setup, with a worker missing, or some time after their last commit
  * - `skipped`: the commands succeeded, and the task asked not to copy their last checkpoint, so it has only the output
+ * - `diverged`: the training loss had turned NaN or infinite
  */
-const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved", "skipped"] as const;
+const snapshotKinds = [
+  "start",
+  "commit",
+  "end",
+  "preferred",
+  "forced",
+  "cut",
+  "unsaved",
+  "skipped",
+  "diverged",
+] as const;
 export type SnapshotKind = (typeof snapshotKinds)[number];
 
 /**

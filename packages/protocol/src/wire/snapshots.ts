@@ -17,6 +17,10 @@ export function restartOutputOf({ newer, result, output }: RunStatus): Digest | 
 export const hasSkippedCheckpoint = (status: RunStatus | undefined): boolean =>
   status?.newer?.kind === "skipped";
 
+/** Tells whether a site's snapshot is the last one from before its loss turned NaN, which its newest files do not replace. */
+export const isBeforeDivergence = (status: Pick<RunStatus, "newer"> | undefined): boolean =>
+  status?.newer?.kind === "diverged";
+
 type SnapshotMetadata = NonNullable<RunStatus["snapshot"]>;
 
 /**

@@ -1,6 +1,7 @@
 import {
   type Digest,
   hasSkippedCheckpoint,
+  isBeforeDivergence,
   isDekuperError,
   type Reached,
   type TreePart,
@@ -235,7 +236,8 @@ async function findSavedAtSite(
       : run.spec?.skipsFinalCheckpoint === true && options.hasSucceeded === true;
     const step = list.status?.snapshot?.step;
     const progress = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
-    const reached = progress && isBeforeSkip ? { ...progress, step } : progress;
+    const reached =
+      progress && (isBeforeSkip || isBeforeDivergence(list.status)) ? { ...progress, step } : progress;
     return {
       ...opened,
       salt,

@@ -8,14 +8,10 @@ import {
   thinned,
 } from "./curves.ts";
 import { tidyCurves } from "./libraries.ts";
-import { isResultName } from "./metric-names.ts";
+import { FLOAT_PATTERN, LossParser, MAX_LINE_LENGTH } from "./losses.ts";
+import { isResultName, lossRoleOf } from "./metric-names.ts";
 
-const FLOAT_PATTERN = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
 const DATA_SPLIT_PATTERN = "(train|val|eval|test)[a-z]{0,8}";
-/** Hugging Face Trainer filters out NaN losses and prints 0, so only the gradient norm reveals them. */
-const NON_FINITE_GRAD_NORM_PATTERN = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
-/** Only this many characters of each log line are searched. */
-const MAX_LINE_LENGTH = 1_000;
 
 /** Matches lines that report training progress, to exclude other lines with numbers, such as an installer's. */
 const TRAINING_LINE_PATTERN = /loss|epoch|step|iter/i;
@@ -29,6 +25,8 @@ const IGNORED_NAME_PATTERN = new RegExp(
   `^((${DATA_SPLIT_PATTERN}[_/])?loss|((global|train)[_/])?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
   "i",
 );
+/** Matches the names of losses that count even if they are printed only once. */
+const PLAIN_LOSS_PATTERN = new RegExp(`^(best_)?(${DATA_SPLIT_PATTERN}_)?loss$`);
 /** Maximum number of automatically discovered curves. */
 const MAX_DISCOVERED_METRICS = 64;
 /** Maximum number of different names to consider as results. */
@@ -45,23 +43,9 @@ function metricPattern(name: string, value: string): RegExp {
     "gi",
   );
 }
-const LOSS_PATTERN = metricPattern("loss", FLOAT_PATTERN);
-const LOSS_OR_ZERO_PATTERN = metricPattern("loss", String.raw`${FLOAT_PATTERN}|0(?![\w.])`);
 
 const qualifiedMetricName = (dataSet: string | undefined, metric: string): string =>
   dataSet === undefined ? metric : `${dataSet.toLowerCase()}_${metric}`;
-
-/** Returns the losses in one line of a log, with names such as `loss` and `val_loss`. */
-export function lossesInLine(line: string): { readonly name: string; readonly value: number }[] {
-  const hasHiddenNan = NON_FINITE_GRAD_NORM_PATTERN.test(line);
-  return [...line.matchAll(hasHiddenNan ? LOSS_OR_ZERO_PATTERN : LOSS_PATTERN)].map(([, dataSet, text]) => {
-    const value = parsePythonNumber(text) as number;
-    return {
-      name: qualifiedMetricName(dataSet, "loss"),
-      value: value === 0 && hasHiddenNan ? Number.NaN : value,
-    };
-  });
-}
 
 /** Accumulates the values of one metric from log lines. */
 class CurveBuilder {
@@ -99,6 +83,7 @@ export class LogCurves {
   progress: { readonly step: number; readonly total: number } | undefined;
   readonly #patterns: readonly (readonly [metric: string, RegExp])[] | undefined;
   readonly #most: number;
+  readonly #parser = new LossParser();
   readonly #losses = new Map<string, CurveBuilder>();
   readonly #others = new Map<string, CurveBuilder>();
 
@@ -114,7 +99,8 @@ export class LogCurves {
   /** Processes the next log line, which must be free of ANSI colour codes. */
   read(whole: string): void {
     const line = whole.slice(0, MAX_LINE_LENGTH);
-    if (this.#patterns === undefined && !TRAINING_LINE_PATTERN.test(line)) return;
+    const losses = this.#parser.read(line);
+    if (this.#patterns === undefined && losses.length === 0 && !TRAINING_LINE_PATTERN.test(line)) return;
     const { counters } = tokenizeLogLine(line);
     // The step of another loop is still the best position for the values beside it.
     const { value: step, total } =
@@ -124,8 +110,8 @@ export class LogCurves {
       curves.set(name, curve);
       curve.add(value, step, this.#most);
     };
-    for (const { name, value } of lossesInLine(line)) {
-      add(this.#losses, name, value);
+    for (const { name, value } of losses) {
+      if (hasRoomFor(this.#losses, name)) add(this.#losses, name, value);
       if (step !== undefined && total !== undefined) this.progress = { step, total };
     }
     for (const [name, text] of this.#othersIn(line))
@@ -134,9 +120,12 @@ export class LogCurves {
 
   /** Reports all points. A discovered metric needs at least two values, because a number printed once is probably a setting. */
   report(onPoint: OnPoint): void {
-    for (const [name, curve] of this.#losses) curve.report(name, onPoint);
+    const losses = new Map(
+      [...this.#losses].filter(([name, curve]) => !curve.isPoint || PLAIN_LOSS_PATTERN.test(name)),
+    );
+    for (const [name, curve] of losses) curve.report(name, onPoint);
     for (const [name, curve] of this.#others)
-      if (!this.#losses.has(name.toLowerCase()) && (this.#patterns !== undefined || !curve.isPoint))
+      if (!losses.has(name.toLowerCase()) && (this.#patterns !== undefined || !curve.isPoint))
         curve.report(name, onPoint);
   }
 
@@ -152,16 +141,18 @@ export class LogCurves {
     if (this.#patterns !== undefined) return;
     for (const [, dataSet, metric = "", assigned, spaced] of line.matchAll(NAME_VALUE_PATTERN)) {
       const name = qualifiedMetricName(dataSet, metric);
-      if (!IGNORED_NAME_PATTERN.test(metric) && this.#hasRoomFor(name)) yield [name, assigned ?? spaced];
+      const isLoss = /loss/i.test(metric) && /\D/.test(assigned ?? ".") && lossRoleOf(metric) !== undefined;
+      if (!isLoss && !IGNORED_NAME_PATTERN.test(metric) && hasRoomFor(this.#others, name))
+        yield [name, assigned ?? spaced];
     }
   }
+}
 
-  /** Tells whether a metric can be tracked. At the limit, it evicts a metric that has appeared only once. */
-  #hasRoomFor(name: string): boolean {
-    if (this.#others.has(name) || this.#others.size < MAX_DISCOVERED_METRICS) return true;
-    for (const [other, curve] of this.#others) if (curve.isPoint) return this.#others.delete(other);
-    return false;
-  }
+/** Tells whether a metric can be tracked. At the limit, it evicts a metric that has appeared only once. */
+function hasRoomFor(curves: Map<string, CurveBuilder>, name: string): boolean {
+  if (curves.has(name) || curves.size < MAX_DISCOVERED_METRICS) return true;
+  for (const [other, curve] of curves) if (curve.isPoint) return curves.delete(other);
+  return false;
 }
 
 /** Extracts the losses and the `wanted` metrics from a log. Without `wanted`, it extracts all metrics. */

@@ -44,6 +44,27 @@ export const isSpeedName = (name: string): boolean =>
 
 export const isTrainingLoss = (name: string): boolean => /^(train\W?_?)?loss$/i.test(name);
 
+const LOSS_SETTING_PATTERN = metricNamePattern(
+  "scaler scaling weights lambda alpha beta gamma factor ratio threshold count",
+);
+const OTHER_LOSS_PATTERN =
+  /(^| )(val|valid|validation|validating|eval|evaluation|evaluating|test|testing|dev|best|min|max|lowest|prev|previous)(loss|\d+)?( |$)/;
+const TOTAL_LOSS_PATTERN =
+  /^((train|training|total|overall|step|batch|lm) ?)*loss( (train|training|total|all|step))*$/;
+
+/**
+ * Tells what a loss says about a training. The `total` is what it minimizes, a `term` is a part of that or the loss of one
+ * of several networks, and `other` losses are measured on held-out data or recalled from earlier. Undefined for a metric
+ * that is no loss, such as `loss_scale`.
+ */
+export function lossRoleOf(name: string): "total" | "term" | "other" | undefined {
+  const spellings = spellingsOf(name).map((words) => words.trim());
+  const has = (pattern: RegExp): boolean => spellings.some((words) => pattern.test(words));
+  const isLoss = has(/loss(es|[dg]|\d+)?( |$)/) && !has(LOSS_SETTING_PATTERN) && !isSpeedName(name);
+  if (!isLoss || (directionOf(name) !== "min" && !has(/loss[dg]$/))) return undefined;
+  return has(OTHER_LOSS_PATTERN) ? "other" : has(TOTAL_LOSS_PATTERN) ? "total" : "term";
+}
+
 /** Tells whether a name is that of a loss or a score, and not of a timing or a setting such as `top_p`. */
 export const isResultName = (name: string): boolean =>
   directionOf(name) !== undefined && !isSpeedName(name) && !/top.?[kp]$|thresh|smooth|decay/i.test(name);

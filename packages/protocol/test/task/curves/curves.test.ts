@@ -116,6 +116,11 @@ describe("the curves of a script that knows nothing of Dekuper", () => {
       ["step 10 loss 1.0\nstep 20 loss 2.0\nstep 10 loss 3.0", ["loss 1:1 2:2 3:3"]],
       ["first loss 9.0\nstep 10 loss 1.0\nstep 20 loss 2.0", ["loss 0:9 10:1 20:2"]],
       ["loss_scale 1.0, aux_loss=0.1, the loss is low, loss 2", []],
+      ["step 1 model_loss 2.0\nstep 2 model_loss nan", ["model_loss 1:2 2:NaN"]],
+      [
+        "step 1 loss 2.0 (best loss 0.5)\nTest set: Average loss: 3.0",
+        ["loss 1:2", "best_loss 1:0.5", "test_loss 1:3"],
+      ],
     ] as const)
       assert.deepEqual(await curves({}, log), found, log);
   });
