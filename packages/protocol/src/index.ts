@@ -36,7 +36,7 @@ export {
 } from "./base/message.ts";
 export { NAT64_RANGE, toNat64Range, withoutNat64 } from "./base/nat64.ts";
 export { shellQuote, singleQuoted } from "./base/shell-quote.ts";
-export { decodeFile, decodeText } from "./base/text.ts";
+export { decodeFile, decodeText, withoutControls } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {
   formatAmount,
