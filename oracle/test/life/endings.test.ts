@@ -23,6 +23,7 @@ describe("a run ends", { concurrency: 3 }, () => {
   const csv = (...losses: string[]) =>
     `step,loss\n${losses.map((loss, step) => `${step},${loss}\n`).join("")}`;
   const long = Array.from({ length: 20_000 }, (_, step) => `${1 / (step + 1)}`);
+  const rows = Array.from({ length: 120_000 }, (_, step) => `${step},${1 / (step + 1)}\n`).join("");
   for (const [what, output, outcome, task] of [
     ["a CSV file ends in NaN", { "logs/metrics.csv": csv("1", "nan", "nan") }, "Diverged"],
     [
@@ -32,7 +33,7 @@ describe("a run ends", { concurrency: 3 }, () => {
     ],
     [
       "a CSV file of several megabytes ends in NaN",
-      { "metrics.csv": csv(...Array(8).fill(long).flat(), "nan", "nan").replace("loss", "train/box_loss") },
+      { "metrics.csv": `step,train/box_loss\n${rows}1000000,nan\n1000001,nan\n` },
       "Diverged",
     ],
     [

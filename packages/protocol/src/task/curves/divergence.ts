@@ -68,8 +68,7 @@ export class LossJudge {
 
   /** The longest streak that has not ended. Undefined while the training is healthy. */
   get nonFinite(): NonFiniteLosses | undefined {
-    return this.#losses
-      .values()
+    return [...this.#losses.values()]
       .flatMap(({ streak, report }) =>
         streak && this.reports - report < FORGOTTEN_AFTER_REPORTS ? [streak] : [],
       )
