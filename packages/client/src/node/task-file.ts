@@ -33,6 +33,7 @@ import { checkAccess } from "./access/check.ts";
 import type { AccessOptions } from "./access/gate.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
 import { chunkCache } from "./chunk-cache.ts";
+import { copyStoreOf } from "./copy-store.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { expiringLoginWarnings } from "./hub-login.ts";
 import { gitStateOf, readCheckoutStatus } from "./inputs/git-state.ts";
@@ -231,6 +232,7 @@ export async function loadTask(from: {
       written,
       ...("resultFolders" in inputs && { resultFolders: inputs.resultFolders }),
       signInputs,
+      ...(copyTo && { copyStore: await copyStoreOf(copyTo, from.env) }),
       ...(publicOutput && { isCopyPublic: true }),
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
     };

@@ -9,6 +9,13 @@ import type { TaskFile } from "@dekuper/protocol";
 import { type ProviderChoice, providerChoiceOf } from "../model/provider-choice.ts";
 import { resolveWebhookUrl } from "./webhook.ts";
 
+/** Where a shell finds a bucket or a repository. Without an `endpoint`, that is AWS. */
+export interface CopyStore {
+  readonly endpoint?: string | undefined;
+  /** The AWS profile. Unset for Hugging Face. */
+  readonly profile?: string | undefined;
+}
+
 export interface ClientSettings {
   /** The name or id of the run with whose files the task starts. */
   readonly after?: string | undefined;
@@ -18,6 +25,8 @@ export interface ClientSettings {
   readonly choice?: ProviderChoice | undefined;
   /** The bucket or repository that gets a copy of the result. */
   readonly copyTo?: string | undefined;
+  /** The store that `copyTo` meant at the launch. No other gets the copy. */
+  readonly copyStore?: CopyStore | undefined;
   /** The folder below /output whose files go straight into `copyTo`, instead of the whole result. */
   readonly copyFolder?: string | undefined;
   /** True if `copyTo` was public at the launch, which takes the user's consent. */
@@ -40,6 +49,7 @@ const SETTING_READERS: {
   allow: ({ allow }) => allow,
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
+  copyStore: () => undefined, // only the loader can tell
   copyFolder: ({ output }) => output?.folder,
   isCopyPublic: () => undefined, // only the loader can tell
   publicLog: ({ output }) => output?.publicLog,

@@ -21,11 +21,17 @@ export interface BucketLogin {
   readonly isVirtualHosted: boolean;
 }
 
-/**
- * Finds the login that the `aws` command would use (https://docs.aws.amazon.com/sdkref/latest/guide/standardized-credentials.html).
- * Throws `LOGIN_MISSING` if one is configured and does not work.
- */
-export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> {
+interface BucketSettings {
+  readonly place: Omit<BucketLogin, "credentials">;
+  /** The profile's section of AWS's files, and where those are. */
+  readonly settings: Readonly<Record<string, string | undefined>>;
+  readonly files: NonNullable<Parameters<typeof parseKnownFiles>[0]>;
+  /** True if the shell names a profile that the files lack. */
+  readonly isUnknownProfile: boolean;
+}
+
+/** Reads the store that a shell's variables and profile choose, without resolving any credentials. */
+export async function readBucketSettings(env: Env = process.env): Promise<BucketSettings> {
   const named = env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE;
   const profile = named || "default";
   const own = (file: string) => join(env.HOME || homedir(), ".aws", file);
@@ -49,6 +55,16 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
     // AWS has no variable for this setting, and a controller gets no configuration file.
     isVirtualHosted: (env.DEKUPER_S3_ADDRESSING_STYLE ?? settings["s3.addressing_style"]) === "virtual",
   };
+  return { place, settings, files, isUnknownProfile: Boolean(named) && sections[profile] === undefined };
+}
+
+/**
+ * Finds the login that the `aws` command would use (https://docs.aws.amazon.com/sdkref/latest/guide/standardized-credentials.html).
+ * Throws `LOGIN_MISSING` if one is configured and does not work.
+ */
+export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> {
+  const { place, settings, files, isUnknownProfile } = await readBucketSettings(env);
+  const { profile, region, endpoint } = place;
   const {
     AWS_ACCESS_KEY_ID: accessKeyId,
     AWS_SECRET_ACCESS_KEY: secretAccessKey,
@@ -65,7 +81,7 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
   const hasLogin = Object.keys(settings).some((name) =>
     /^(aws_access|role_|sso_|credential_|login_)/.test(name),
   );
-  const isConfigured = hasLogin || (Boolean(named) && sections[profile] === undefined);
+  const isConfigured = hasLogin || isUnknownProfile;
   // Container and instance roles apply only to AWS, so do not look them up for a custom endpoint.
   if (!isConfigured && endpoint) return place;
   const init = { ...files, profile, clientConfig: { region } };
