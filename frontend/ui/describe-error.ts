@@ -67,7 +67,10 @@ export function describeError(thrown: unknown) {
   return {
     message: wordForApp(parts.message),
     isAboutTrust: trustHint !== undefined,
-    hint: trustHint ?? (error.details.mayBePaid ? undefined : PAGE_HINTS[code]) ?? hintForApp(parts.hint),
+    hint:
+      trustHint ??
+      (error.details.mayBePaid || error.details.giver ? undefined : PAGE_HINTS[code]) ??
+      hintForApp(parts.hint),
     code,
   };
 }

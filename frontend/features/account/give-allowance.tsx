@@ -99,7 +99,7 @@ export function GiveAllowance({ to, token }: { to: string | undefined; token: To
         hint={
           free === undefined
             ? undefined
-            : `Balance: ${formatMoney(free, token)}. It also gets some of your gas.`
+            : `Balance: ${formatMoney(free, token)}. It also gets up to a fifth of your gas.`
         }
         error={text === "" ? undefined : amountProblem}
         onChange={({ target }) => setText(target.value)}

@@ -1,13 +1,16 @@
+import { ASK_GIVER_FOR_GAS } from "@dekuper/client/internal/account";
 import { coinSymbol } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
+import { wordForApp } from "../../ui/describe-error.ts";
 import { Notice } from "../../ui/notice.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
 import { PlayMoneyButton, useOffersPlayMoney } from "./play-money.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
+import { useGiver } from "./use-giver.ts";
 
 /** Returns whether the key has enough gas to order a run and stop it, or undefined while loading. */
 export function useHasGas(): boolean | undefined {
@@ -27,11 +30,15 @@ export function useHasGas(): boolean | undefined {
 export function LowGasNotice() {
   const step = useRotationStep();
   const { network } = useMarket();
+  const asksGiver = useGiver() !== undefined && network.lab === undefined;
   if (useHasGas() !== false || step !== undefined) return null;
   return (
     <Notice tone="warning">
       <div className="row spread">
-        <p>Your key has too little {coinSymbol(network)} for gas, so it cannot order and stop a run.</p>
+        <p>
+          Your key has too little {coinSymbol(network)} for gas, so it cannot order and stop a run.
+          {asksGiver && ` ${wordForApp(ASK_GIVER_FOR_GAS)}`}
+        </p>
         <AddGasButton />
       </div>
     </Notice>

@@ -20,6 +20,7 @@ import { useNodeNames } from "../market/use-provider-names.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 import { useAllowanceLabels } from "./use-allowance-labels.ts";
+import { useGiver } from "./use-giver.ts";
 
 const MAX_SHOWN_LINES = 100;
 
@@ -39,7 +40,8 @@ function useOwnTransfers(): (statement: Statement) => AccountStatement {
   const { key, former } = useKey();
   const keys = [...former, ...(key ? [key] : [])].map(({ account }) => account.address);
   const allowances = useAllowanceLabels();
-  return (statement) => withOwnTransfers(statement, { keys, allowances });
+  const giver = useGiver();
+  return (statement) => withOwnTransfers(statement, { keys, allowances, giver });
 }
 
 /** Lists the account's transactions, newest first. */

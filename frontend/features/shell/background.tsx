@@ -1,6 +1,7 @@
 import { runsToTakeUp } from "@dekuper/client/internal/runs";
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
+import { useAllowanceRefills } from "../account/use-refills.ts";
 import { useReplacedKeyMarks } from "../account/use-replaced-marks.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { usePendingDeletions, useRuns } from "../supervisor/run-queries.ts";
@@ -14,6 +15,7 @@ export function Background() {
   const [news, setNews] = useState<string>();
   useReplacedKeyMarks();
   usePendingDeletions();
+  useAllowanceRefills();
   // Errors are ignored here, because the pages report problems with the chain themselves.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {

@@ -1,4 +1,11 @@
-import { type AccountInfo, closedAllowanceError, describePayment } from "@dekuper/client/internal/account";
+import {
+  type AccountInfo,
+  ASK_GIVER_FOR_GAS,
+  closedAllowanceError,
+  describePayment,
+  findGiver,
+  senderOf,
+} from "@dekuper/client/internal/account";
 import type { Market } from "@dekuper/client/internal/market";
 import {
   ADVISED_ORDERS,
@@ -7,6 +14,7 @@ import {
   chainOfMarket,
   explorerUrl,
   formatCoinNeeded,
+  plainText,
   sendCoinWords,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
@@ -14,6 +22,7 @@ import { readAddress } from "../../base/arguments.ts";
 import type { Handler } from "../../context/handler.ts";
 import { formatAmount, formatCoin, formatSeconds } from "../../output/format.ts";
 import { printFields } from "../../output/table.ts";
+import { refillAllowances } from "../../runs/refills.ts";
 import { reclaimLockedFunds } from "./reclaim.ts";
 
 /** `dekuper account [show] [ADDRESS]`: shows an account's balance and gas, and how long the balance will last. */
@@ -21,7 +30,10 @@ export const show: Handler = async (context, [text = ""]) => {
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
-  if (own !== undefined) await reclaimLockedFunds(context);
+  if (own !== undefined) {
+    await reclaimLockedFunds(context);
+    await refillAllowances(context);
+  }
   const [account, token, ratePerHour, former, allowances = []] = await Promise.all([
     market.account(address),
     market.token(),
@@ -41,6 +53,7 @@ export const show: Handler = async (context, [text = ""]) => {
   // If the account has too little gas for its next order, tell the user how much to send.
   const advised = own === undefined ? 0n : await market.coinFor(ADVISED_ORDERS);
   const isShort = account.coin * BigInt(ADVISED_ORDERS) < 3n * advised;
+  const giver = isShort ? await findGiver(senderOf(market), address) : undefined;
   const lastsSeconds = ratePerHour === 0n ? null : secondsOfBalanceLeft(account, ratePerHour);
   return {
     json: {
@@ -88,6 +101,10 @@ export const show: Handler = async (context, [text = ""]) => {
         if (!hasMoney) out.paragraph(addFundsHint(network, "AMOUNT", account.coin === 0n));
         if (isShort) out.paragraph(sendCoinWords(advised, address, network));
         return;
+      }
+      if (giver !== undefined) {
+        out.line();
+        return out.paragraph(`That is too little gas for a run. ${plainText(ASK_GIVER_FOR_GAS)}`);
       }
       const lacking = [!hasMoney && token.symbol, isShort && `${formatCoinNeeded(advised, network)} for gas`];
       if (isShort || !hasMoney) {

@@ -4,7 +4,9 @@ import {
   allowanceLabelsOf,
   describeStatementLine,
   type Period,
+  readGiver,
   type Spending,
+  senderOf,
   spendingCsv,
   spendingOf,
   statementCsv,
@@ -49,6 +51,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
     ? withOwnTransfers(onChain, {
         keys: own.dekuper.account.signers.map(({ key }) => key.account.address),
         allowances: allowanceLabelsOf(await own.dekuper.allowances.list(), listed),
+        giver: (await readGiver(senderOf(market), address))?.giver,
       })
     : onChain;
   const spending = spendingOf(listed, period);

@@ -5,7 +5,7 @@ import { ADVISED_ORDERS, DekuperError, shellQuote } from "@dekuper/protocol";
 import { readAmount } from "../../base/arguments.ts";
 import { refuseToOverwrite, writePrivateFile } from "../../base/private-files.ts";
 import type { Handler } from "../../context/handler.ts";
-import { formatAmount, formatMoney } from "../../output/format.ts";
+import { formatAmount, formatCoin, formatMoney } from "../../output/format.ts";
 import { printAlreadyPaid } from "../account/already-paid.ts";
 import { allowanceJson } from "./list.ts";
 
@@ -42,6 +42,9 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
     print: (out) => {
       const gave = amount > 0n ? `Gave ${formatAmount(amount, token)} to ${name}. It` : name;
       out.paragraph(`${gave} has ${formatMoney(allowance.left, token)} left.`);
+      out.paragraph(
+        `It has ${formatCoin(coin, market.network)} for gas. What it does not use comes back when you close it.`,
+      );
       printAlreadyPaid(out, "gift", allowance);
       if (before === undefined && namesakes.length > 0)
         out.paragraph("It has a new key. The closed one gets nothing.");

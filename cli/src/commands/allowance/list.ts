@@ -2,6 +2,7 @@ import { type Allowance, activeOrdersOf } from "@dekuper/client/internal/account
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, shortAddress } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
+import { refillAllowances } from "../../runs/refills.ts";
 
 type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled" | "children" | "ledger"> &
   ReturnType<typeof activeOrdersOf>;
@@ -15,6 +16,7 @@ export function allowanceJson(allowance: Allowance): AllowanceJson {
 /** `dekuper allowance list`: shows each allowance's balance, spending and active runs. */
 export const list: Handler<{ all?: boolean }> = async (context, _, { all = false }) => {
   const { dekuper, token } = await context.session();
+  await refillAllowances(context);
   const found = await dekuper.allowances.list();
   const shown = found.filter(({ isSettled }) => all || !isSettled).map(allowanceJson);
   const unlaunched = await dekuper.allowances.findUnlaunched(found);

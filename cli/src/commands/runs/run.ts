@@ -9,6 +9,7 @@ import { unambiguousRunName } from "../../runs/find-run.ts";
 import { launchWithManagedOffer } from "../../runs/going-home.ts";
 import { planSummaryJson } from "../../runs/plan/briefing.ts";
 import { explainRunExistsError, launchPrompts, type NameConflictFlags } from "../../runs/questions.ts";
+import { refillAllowances } from "../../runs/refills.ts";
 import { Reporter } from "../../runs/reporter.ts";
 import { saveTask } from "../../task/generated-file.ts";
 import { taskOptionsOf } from "../../task/launch-options.ts";
@@ -41,7 +42,7 @@ export const run: Handler<RunFlags> = async (context, args, flags) => {
   // The first commands of a loop have seen to this.
   if (context.held?.submittedAt && flags.detach) return answer;
   await collectResults(context).catch(() => undefined); // `list` and `status` still name those results
-  await retryDeletions(context);
+  await Promise.all([retryDeletions(context), refillAllowances(context)]);
   return expireLocalCopies(context, answer);
 };
 

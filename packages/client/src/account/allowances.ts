@@ -5,16 +5,12 @@
  * to find them.
  */
 
-import {
-  ADVISED_ORDERS,
-  DekuperError,
-  formatAmount,
-  lacksCoin,
-  MAX_ALLOWANCE_DEPTH,
-} from "@dekuper/protocol";
+import { ADVISED_ORDERS, DekuperError, formatAmount, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { gasShortageError } from "../chain/giver.ts";
 import type { LogStore } from "../chain/log-cache.ts";
 import { AS_STEP, type PaymentAttempt, type PaymentOptions, type SentPayment } from "../chain/payments.ts";
+import { senderOf } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
 import {
@@ -31,13 +27,14 @@ import { deriveRootSecret, idOfRoot } from "./allowance-keys.ts";
 import type { Ledger, Parent } from "./allowance-ledger.ts";
 import { ledgersOf } from "./allowance-ledgers.ts";
 import { AllowanceReader } from "./allowance-reader.ts";
+import { isSupplied, type Refill, refillAllowances } from "./allowance-refills.ts";
 import { vouchFor } from "./older-contracts/token-allowances.ts";
 
 /** What an account needs to act on behalf of its allowances. */
 export interface AllowanceAccess {
   /** Creates a market client and peer connections that sign with the given key. */
   signerOf(key: SpendingKey): Signer;
-  /** Cache for settled allowances, which can no longer change. */
+  /** Cache for settled allowances, which can no longer change, and for the count of reimbursed orders. */
   readonly store?: LogStore | undefined;
 }
 
@@ -113,6 +110,22 @@ export class Allowances {
     return market.payments.make({ kind: "gift", to: name, amount }, (attempt) =>
       this.#give(name, amount, options, attempt),
     );
+  }
+
+  /**
+   * Sends gas to the allowances that have money and are low on it, and returns what each has got. It replaces only what their
+   * orders have used, so it is safe to call unattended. `give(name, 0n)` fills one up, whatever became of its gas.
+   */
+  async refill(): Promise<Refill[]> {
+    const { signers, store } = this.#parent;
+    const allowances = await this.list();
+    if (store === undefined || !allowances.some(isSupplied)) return [];
+    const release = await this.#parent.lock();
+    try {
+      return await refillAllowances(signers[0], allowances, store);
+    } finally {
+      release();
+    }
   }
 
   /**
@@ -209,7 +222,8 @@ export class Allowances {
     const release = await this.#parent.lock();
     try {
       await current.market.untilPendingMined?.();
-      const before = await this.#openOne(name);
+      const all = await this.list();
+      const before = openOneOf(all, name);
       const withGas = async (one: Allowance): Promise<GivenAllowance> => ({
         ...one,
         coin: (await current.market.funds(one.address)).coin,
@@ -218,7 +232,7 @@ export class Allowances {
       onSigned?.(); // what an earlier attempt has paid came back when the allowance was closed
       const has = isTotal && before !== undefined ? before.left + before.spent : 0n;
       const missing = amount > has ? amount - has : 0n;
-      const gas = await this.#requireFunds(missing, before?.address, coin);
+      const gas = await this.#requireFunds(missing, before, all, coin);
       const { key, address, ledger = "registry" } = before ?? (await this.#create(name));
       if (ledger === "token") await vouchFor(current, key);
       await transferToAccount(current.market, address, missing, gas, { onSigned });
@@ -234,21 +248,18 @@ export class Allowances {
     }
   }
 
-  async #openOne(name: string): Promise<Allowance | undefined> {
-    const open = (await this.list()).filter((one) => one.name === name && !one.isClosed);
-    if (!open.some(({ isOfFormerKey }) => isOfFormerKey)) return open.at(-1);
-    throw new DekuperError("NOT_ALLOWED", `A key that you have replaced gave the allowance ${name}.`, {
-      hint: `Whoever has that key has this one too. Run \`dekuper allowance close ${name}\`, and give it again.`,
-    });
-  }
-
   /** Throws unless the account can afford the transfer. Returns the gas to send, in wei. */
-  async #requireFunds(amount: bigint, address?: Address, wanted?: bigint): Promise<bigint> {
+  async #requireFunds(
+    amount: bigint,
+    before: Allowance | undefined,
+    all: readonly Allowance[],
+    wanted?: bigint,
+  ): Promise<bigint> {
     const [current] = this.#parent.signers;
     const { market } = current;
     const [own, theirs, advised, least, token] = await Promise.all([
       market.funds(addressOf(current)),
-      address && market.funds(address),
+      before && market.funds(before.address),
       market.coinFor(ADVISED_ORDERS),
       market.coinFor(1),
       market.token(),
@@ -261,19 +272,21 @@ export class Allowances {
         { details: { account: own.address, has, needs: amount } },
       );
     const held = theirs?.coin ?? 0n;
-    const lacks = (needs: bigint): DekuperError =>
-      lacksCoin(market.network, "supply the allowance with gas", {
+    const lacks = (needs: bigint): Promise<DekuperError> =>
+      gasShortageError(senderOf(market), "supply the allowance with gas", {
         account: own.address,
         has: own.coin,
         needs,
       });
     if (wanted === undefined) {
-      const gas = defaultGasOf({ parent: own.coin, held, advised });
-      if (held + gas < least) throw lacks(2n * least);
+      const money = (before?.left ?? 0n) + amount;
+      const siblings = all.filter((one) => one !== before && isSupplied(one)).length;
+      const gas = defaultGasOf({ parent: own.coin, held, advised, money, siblings });
+      if (held + gas < least) throw await lacks(2n * least);
       return gas;
     }
     if (held >= wanted) return 0n;
-    if (own.coin < wanted - held + least) throw lacks(wanted - held + least);
+    if (own.coin < wanted - held + least) throw await lacks(wanted - held + least);
     return wanted - held;
   }
 
@@ -332,6 +345,14 @@ export class Allowances {
     this.#signers.set(key.account.address, signer);
     return signer;
   }
+}
+
+function openOneOf(allowances: readonly Allowance[], name: string): Allowance | undefined {
+  const open = allowances.filter((one) => one.name === name && !one.isClosed);
+  if (!open.some(({ isOfFormerKey }) => isOfFormerKey)) return open.at(-1);
+  throw new DekuperError("NOT_ALLOWED", `A key that you have replaced gave the allowance ${name}.`, {
+    hint: `Whoever has that key has this one too. Run \`dekuper allowance close ${name}\`, and give it again.`,
+  });
 }
 
 /** Returns the distinct parents that are not in `others`. Of duplicates, the last is kept. */

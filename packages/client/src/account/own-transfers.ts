@@ -11,7 +11,12 @@ export interface OwnTransferLine extends Omit<TransferLine, "kind"> {
   readonly allowance?: string;
 }
 
-export type AccountStatementLine = StatementLine | OwnTransferLine;
+/** Money that an allowance has got from its giver, or that has gone back there. */
+export interface GiverTransferLine extends TransferLine {
+  readonly isWithGiver: true;
+}
+
+export type AccountStatementLine = StatementLine | OwnTransferLine | GiverTransferLine;
 
 /** A statement as its owner sees it. `deposited` and `withdrawn` count no transfer between the owner's accounts. */
 export interface AccountStatement extends Omit<Statement, "lines" | "totals"> {
@@ -24,6 +29,8 @@ export interface OwnAccounts {
   readonly keys: readonly Address[];
   /** See `allowanceLabelsOf`. */
   readonly allowances: ReadonlyMap<Address, string>;
+  /** Set if the account is itself an allowance. */
+  readonly giver?: Address | undefined;
 }
 
 /** Returns each allowance's display name. A managed run's is called after that run, and a nested one after its top. */
@@ -45,11 +52,15 @@ export function allowanceLabelsOf(
   );
 }
 
-export function withOwnTransfers(statement: Statement, { keys, allowances }: OwnAccounts): AccountStatement {
+export function withOwnTransfers(
+  statement: Statement,
+  { keys, allowances, giver }: OwnAccounts,
+): AccountStatement {
   const totals = { ...statement.totals, given: 0n, returned: 0n, moved: 0n };
   const lines = statement.lines.map((line): AccountStatementLine => {
     if (!("party" in line)) return line;
     const party = line.forwardedTo ?? line.party;
+    if (party === giver) return { ...line, party, isWithGiver: true };
     const allowance = allowances.get(party);
     if (allowance === undefined && (party === statement.account || !keys.includes(party))) return line;
     const kind = allowance === undefined ? "moved" : line.kind === "withdrawn" ? "given" : "returned";

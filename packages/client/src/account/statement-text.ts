@@ -27,6 +27,11 @@ export function describeStatementLine(
     if (line.kind === "returned") return `${sum} came back from ${line.allowance}`;
     if (line.kind === "moved")
       return `Moved ${sum} ${line.change < 0n ? "to" : "from"} your key ${line.party}`;
+    if ("isWithGiver" in line)
+      return line.kind === "deposited"
+        ? `Got ${sum} from the allowance's giver`
+        : `${sum} went back to the allowance's giver`;
+    if (line.forwardedTo !== undefined) return `Sent ${sum} to ${line.forwardedTo}`;
     return `${line.kind === "deposited" ? "Deposited" : "Withdrew"} ${sum}`;
   }
   const time = `${formatSeconds(line.seconds)} at ${money(line.ratePerHour)} an hour`;

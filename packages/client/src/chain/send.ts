@@ -5,15 +5,7 @@
  * effect. An external wallet chooses its own nonce and fees, and `wallet-request.ts` follows what it does.
  */
 
-import {
-  coinToSend,
-  DekuperError,
-  gasLimitOf,
-  gasOf,
-  lacksCoin,
-  type Network,
-  readGasPrices,
-} from "@dekuper/protocol";
+import { coinToSend, DekuperError, gasLimitOf, gasOf, type Network, readGasPrices } from "@dekuper/protocol";
 import {
   type Abi,
   type Address,
@@ -32,6 +24,7 @@ import { pause } from "../base/clock.ts";
 import { backoff, poll, retry } from "../base/polling.ts";
 import { type ConfirmableFunction, effectOf } from "./effects.ts";
 import { chainError, walletError } from "./errors.ts";
+import { gasShortageError } from "./giver.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import {
   type Clients,
@@ -251,7 +244,7 @@ export async function transactionError(
   ]).catch(() => []);
   if (prices === undefined || (!isLack && has >= value)) return error;
   const needs = value + coinToSend(estimated ?? gasOf("deposit", prices), prices);
-  return lacksCoin(network, what, { account, has, needs }, cause);
+  return gasShortageError(sender, what, { account, has, needs }, cause);
 }
 
 /** Reads the nonce and fees in parallel, which viem would do in sequence. Leaves them to viem on failure, or without EIP-1559. */

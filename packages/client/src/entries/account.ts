@@ -21,6 +21,7 @@ export { isKeyOfEmptySignature } from "../account/signature-key.ts";
 export { describeStatementLine, statementCsv } from "../account/statement-text.ts";
 export type { AccountInfo, Funds, TokenInfo } from "../chain/account.ts";
 export { describeShortfall, type Shortfall, shortfallOfRunning, unfundedCostOf } from "../chain/balance.ts";
+export { ASK_GIVER_FOR_GAS, findGiver, readGiver } from "../chain/giver.ts";
 export {
   AS_STEP,
   describeAlreadyPaid,

@@ -3,6 +3,7 @@
 import { closedAllowanceError } from "../account/allowance-return.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { withGasChecked } from "./admission-gas.ts";
 import { withEarlierFileWarnings } from "./after/earlier-files.ts";
 import type { LoadedSubmission } from "./groups/match-trials.ts";
 import { startingPointsOf } from "./groups/resume-trials.ts";
@@ -24,11 +25,21 @@ export async function proposeKeptMachine(
 ): Promise<ProposedRuns | undefined> {
   if (entry.submission.trial || options.resume) return undefined;
   const warm = await proposeWarmMachine(account, runs, entry, options);
-  return warm && { proposal: warm.proposal, members: [{ ...warm, entry }] };
+  return warm && withGasChecked(account, { proposal: warm.proposal, members: [{ ...warm, entry }] });
 }
 
 /** Trials share one search for offers and one price. `trials` says how many runs the price is for. */
-export async function proposeRuns(
+export function proposeRuns(
+  account: Account,
+  runs: readonly InternalOverview[],
+  entries: readonly LoadedSubmission[],
+  options: RunOptions,
+  how: Pick<Proposal, "stopped" | "trials">,
+): Promise<ProposedRuns> {
+  return withGasChecked(account, priceRuns(account, runs, entries, options, how));
+}
+
+async function priceRuns(
   account: Account,
   runs: readonly InternalOverview[],
   entries: readonly LoadedSubmission[],

@@ -62,10 +62,32 @@ describe("the keys of allowances", () => {
   });
 });
 
-it("an allowance is filled up to a fifth of its parent's gas, within 4 to 20 orders, but never with more than half", () => {
-  const sent = (parent: bigint, held = 0n) => defaultGasOf({ parent, held, advised: 20n });
-  assert.deepEqual([sent(1_000n), sent(50n), sent(10n), sent(6n)], [20n, 10n, 4n, 3n]);
-  assert.deepEqual([sent(1_000n, 15n), sent(20n, 15n)], [5n, 0n]);
+describe("the gas of an allowance", () => {
+  // One order costs 1 wei.
+  const sent = (parent: bigint, more = {}) =>
+    defaultGasOf({ parent, held: 0n, advised: 20n, money: 0n, siblings: 0, ...more });
+
+  it("pays for an order per hundredth of a token, and for at least 20", () => {
+    assert.deepEqual(
+      [100_000_000n, 1_000_000n, 1n].map((money) => sent(1_000_000n, { money })),
+      [10_000n, 100n, 20n],
+    );
+    assert.deepEqual([sent(1_000n, { held: 15n }), sent(20n, { held: 15n })], [5n, 0n]);
+  });
+
+  it("is a fifth of its parent's at most, but four orders if that is no more than half", () => {
+    const money = 100_000_000n;
+    assert.deepEqual(
+      [1_000n, 50n, 10n, 6n].map((parent) => sent(parent, { money })),
+      [200n, 10n, 4n, 3n],
+    );
+  });
+
+  it("leaves a tenth to a parent that gives thirty", () => {
+    let parent = 10_000n;
+    for (let siblings = 0; siblings < 30; siblings++) parent -= sent(parent, { money: 10n ** 12n, siblings });
+    assert.ok(parent > 1_000n, `${parent}`);
+  });
 });
 
 let orders = 0;

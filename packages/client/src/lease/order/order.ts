@@ -12,14 +12,15 @@ import {
   formatAmount,
   invalidFieldError,
   isDekuperError,
-  lacksCoin,
   taskIdOf,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { systemClock } from "../../base/clock.ts";
 import { retry } from "../../base/polling.ts";
 import { type Commitments, readCommitments, shortfallOf } from "../../chain/balance.ts";
+import { gasShortageError } from "../../chain/giver.ts";
 import type { Market } from "../../chain/market.ts";
+import { senderOf } from "../../chain/send.ts";
 import { withSharedReads } from "../../chain/shared-reads.ts";
 import { type LeaseRestoreData, restoreDataForLease } from "../../data/restore.ts";
 import { volumeBytesOf } from "../../data/volumes/project.ts";
@@ -240,6 +241,10 @@ async function requireFunds(
     );
   }
   if (coin < gas)
-    throw lacksCoin(market.network, "order a run and stop it", { account, has: coin, needs: gas });
+    throw await gasShortageError(senderOf(market), "order a run and stop it", {
+      account,
+      has: coin,
+      needs: gas,
+    });
   return commitments;
 }

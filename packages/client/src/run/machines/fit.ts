@@ -1,6 +1,6 @@
 /** Decides which runs may share a machine. These are pure functions of the records. */
 
-import { costOf, leaseSeconds, type RunStatus, rerunProblem } from "@dekuper/protocol";
+import { costOf, leaseSeconds, type RunStatus, rerunProblem, type TaskSpec } from "@dekuper/protocol";
 import { budgetAfter } from "../../model/budget.ts";
 import { budgetOf } from "../budget.ts";
 import { shapeOf } from "../line/shape.ts";
@@ -10,16 +10,18 @@ import { type RunRecord, stopRequestOf } from "../record.ts";
 export type MachineHold = Omit<NonNullable<RunStatus["handOver"]>, "isTaken"> &
   Pick<RunStatus, "extendedSeconds">;
 
+/** Tells whether a task needs a lease of its own: for its peers, its files or its bucket. */
+export const isTiedToLease = ({ providers, keep, checkpoints }: TaskSpec): boolean =>
+  (providers ?? keep ?? checkpoints) !== undefined;
+
 /**
  * Tells whether a run may pass its machine on, or take another's. A controller recovers its runs from their orders, so each
- * of them needs one. The other exceptions tie a lease to its run: to its peers, its files or its bucket.
+ * of them needs one.
  */
 export function mayShareMachine(record: RunRecord): boolean {
   const { task, controller, trial, reuses } = record;
-  const { providers, keep, checkpoints } = task?.spec ?? {};
-  const exception =
-    controller ?? trial?.replica ?? reuses ?? providers ?? keep ?? checkpoints ?? stopRequestOf(record);
-  return task !== undefined && exception === undefined;
+  const exception = controller ?? trial?.replica ?? reuses ?? stopRequestOf(record);
+  return task !== undefined && exception === undefined && !isTiedToLease(task.spec);
 }
 
 /** Tells whether a run that waits for its first provider can have the machine on which `holder` has ended. */

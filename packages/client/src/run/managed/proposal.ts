@@ -8,7 +8,6 @@ import {
   formatBytes,
   formatCoinNeeded,
   formatSeconds,
-  lacksCoin,
   MAX_RUN_SECONDS,
   msg,
   type Network,
@@ -18,6 +17,8 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Commitments, unfundedCostOf } from "../../chain/balance.ts";
+import { gasShortageError } from "../../chain/giver.ts";
+import { senderOf } from "../../chain/send.ts";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import { smallestSpec } from "../../lease/order/fit.ts";
 import { priceWithin, type RunPrice, totalRateOf } from "../../lease/order/limits.ts";
@@ -308,7 +309,10 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     free < controller.total
       ? insufficientFundsError(controller, free, token, network)
       : gas.has < gas.needs
-        ? lacksCoin(network, "launch this managed run", { ...gas, account: addressOf(signer) })
+        ? await gasShortageError(senderOf(signer.market), "launch this managed run", {
+            ...gas,
+            account: addressOf(signer),
+          })
         : undefined;
   return { ...run, controller, problem: (run.offers.length > 0 && shortage) || run.problem };
 }

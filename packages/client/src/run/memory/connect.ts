@@ -57,8 +57,13 @@ export async function connect({
       links: createLinks({ network, key, directory: market.directory, ...(webRtc && { webRtc }) }),
     };
   };
+  const cached = new Map<string, string>();
   return new BrowserDekuper(memoryHost(), [signerOf(typeof key === "string" ? readKeyFile(key) : key)], {
     signerOf,
+    store: {
+      load: async (name) => cached.get(name),
+      save: async (name, text) => void cached.set(name, text),
+    },
   });
 }
 
