@@ -93,6 +93,27 @@ describe("a withdrawal whose answer is lost", () => {
   });
 });
 
+it("reports a deposit from the test account that a reload has interrupted", async (t) => {
+  const { key, address, market: direct } = await market.account();
+  const page = await visit(t, key);
+  await button(page, "Local test account").click();
+  await field(page, "Amount to add").fill("7");
+  const isPaid = async () => (await direct.funds(address)).free > 0n;
+  let broadcasts = 0;
+  // The tokens are minted first, and the answer to the deposit is lost.
+  rpc.limits.cuts = (calls, at) =>
+    broadcasts > 1 ||
+    (at === "after" && calls.some(({ method }) => method === "eth_sendRawTransaction") && ++broadcasts > 1);
+  await button(page, /^Add 7/).click();
+  await until("the deposit is mined", isPaid);
+  await page.goto("about:blank");
+  delete rpc.limits.cuts;
+  await page.goto(`${url}/account`);
+  await page.getByText(/^The deposit of 7 dUSD .* but it went through/).waitFor();
+  await button(page, "Dismiss").click();
+  await page.getByText(/^The deposit of 7 dUSD/).waitFor({ state: "detached" });
+});
+
 describe("an allowance", () => {
   it("whose gift a reload has interrupted is reported, and gets its money with one click", async (t) => {
     const { key, address, market: direct } = await market.account({ balance: 10 });

@@ -172,10 +172,12 @@ export class Payments {
     return this.#find(this.#idOf(intent))?.signed !== undefined;
   }
 
-  /** Returns the key's recent payments whose result nobody has received, including those in progress. */
+  /** Returns the recent payments by the key, and deposits for it, whose result nobody has received. Some may be in progress. */
   unfinished(): StoredPayment[] {
     const own = this.#sender.wallet?.account.address;
-    return this.#store.list().filter((payment) => payment.from === own && !isExpired(payment));
+    const isOwn = ({ kind, from, to }: StoredPayment): boolean =>
+      from === own || (kind === "deposit" && to === own);
+    return this.#store.list().filter((payment) => isOwn(payment) && !isExpired(payment));
   }
 
   /** Finds out what became of a payment, and sends nothing. It is unknown while the payment is in progress. */
@@ -188,8 +190,14 @@ export class Payments {
     return outcome !== "replaced" && outcome.status === "success" ? "paid" : "unpaid";
   }
 
-  /** Like `check`, but waits for an interrupted payment's transaction, and cancels one that has not reached the chain. */
+  /**
+   * Like `check`, but waits for an interrupted payment's transaction, and cancels one that has not reached the chain. Only its
+   * payer can do that, so another key's is just checked.
+   */
   decide(id: string): Promise<PaymentOutcome> {
+    const stored = this.#find(id);
+    if (stored !== undefined && stored.from !== this.#sender.wallet?.account.address)
+      return this.#unlessInProgress(id, async (payment) => (payment.signed ? this.check(payment) : "unpaid"));
     return this.#unlessInProgress(id, async (payment) => ((await this.#settle(payment)) ? "paid" : "unpaid"));
   }
 
