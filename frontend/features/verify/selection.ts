@@ -24,22 +24,26 @@ interface Selected {
   readonly selection: FileSelection;
 }
 
+export type Missing = "needs-receipt" | "needs-files";
+
 const isFolder = ({ content }: PickedItem): boolean => typeof content === "object";
 const isOutput = (item: PickedItem): boolean => isFolder(item) && item.name === WHOLE_OUTPUT;
 
 /**
- * Accepts a result folder, its contents, its ZIP archive, or a receipt with either loose files or one folder of the output. Returns undefined
- * while the receipt is still to come. Throws `RECEIPT_MISSING`, `RECEIPT_INVALID`, `PATH_INVALID` or `USAGE`.
+ * Accepts a result folder, its contents, its ZIP archive, or a receipt with either loose files or one folder of the output. Otherwise
+ * it says what is still to come. Throws `RECEIPT_MISSING`, `RECEIPT_INVALID`, `PATH_INVALID` or `USAGE`.
  */
-export async function selectDropped(items: readonly PickedItem[]): Promise<Selected | undefined> {
+export async function selectDropped(items: readonly PickedItem[]): Promise<Selected | Missing> {
   const loose = await findReceipt(
     items.filter(
       ({ name }) => /receipt.*\.json$/i.test(name) || (items.length <= 2 && name.endsWith(".json")),
     ),
   );
   const rest = items.filter((item) => item !== loose?.item);
+  if (rest.length === 0) return "needs-files";
   const folder = rest.find(isFolder);
-  if (folder === undefined) return selectFiles(await filesOf(rest), loose?.receipt);
+  if (folder === undefined)
+    return (await selectFiles(await filesOf(rest), loose?.receipt)) ?? "needs-receipt";
   const isContents = rest.some(isOutput);
   if (!isContents && rest.length > 1)
     throw new DekuperError("USAGE", "Only one folder can be verified at a time, without other files.", {
@@ -48,7 +52,7 @@ export async function selectDropped(items: readonly PickedItem[]): Promise<Selec
   const inside = isContents ? rest : await childrenOf(folder);
   const found = loose ?? (await findReceipt(inside.filter(({ name }) => name === RECEIPT_PATH)));
   if (found === undefined) {
-    if (!inside.some(isOutput) || (isContents && rest.length === 1)) return undefined;
+    if (!inside.some(isOutput) || (isContents && rest.length === 1)) return "needs-receipt";
     throw missingReceiptError(inside.map(({ name }) => name));
   }
   const { receipt } = found;

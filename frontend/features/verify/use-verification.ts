@@ -4,10 +4,10 @@ import { useEffect, useState } from "react";
 import type { Hex } from "viem";
 import type { PickedItem } from "../draft/picked.ts";
 import { useMarket } from "../market/market-provider.tsx";
-import { selectDropped } from "./selection.ts";
+import { type Missing, selectDropped } from "./selection.ts";
 
 type VerificationState =
-  | { readonly kind: "empty" | "needs-receipt" }
+  | { readonly kind: "empty" | Missing }
   | { readonly kind: "reading"; readonly percent: number }
   | { readonly kind: "done"; readonly found: Verification }
   | { readonly kind: "failed"; readonly error: unknown };
@@ -29,7 +29,7 @@ export function useVerification(items: readonly PickedItem[], taskId: Hex | unde
     };
     const verify = async (): Promise<VerificationState> => {
       const dropped = await selectDropped(items);
-      if (dropped === undefined) return { kind: "needs-receipt" };
+      if (typeof dropped === "string") return { kind: dropped };
       const tasks = dropped.receipt.results.map(({ statement }) => statement.taskId);
       if (taskId !== undefined && !tasks.includes(taskId.toLowerCase() as Hex)) throw otherTaskError(tasks);
       return {

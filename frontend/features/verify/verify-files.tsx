@@ -63,6 +63,11 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
             Now add the result's <code>receipt.json</code>, which is next to its <code>output</code> folder.
           </Notice>
         )}
+        {state.kind === "needs-files" && (
+          <Notice tone="info">
+            Now add the files to check: the <code>output</code> folder, or any file from it.
+          </Notice>
+        )}
         {state.kind === "done" && <VerificationReport found={state.found} taskId={taskId} />}
       </div>
       {state.kind === "failed" && <ErrorNotice error={state.error} onRetry={() => setItems([...items])} />}

@@ -6,15 +6,17 @@ import { pickedItemsFromFiles } from "../../../features/draft/picked.ts";
 import { selectDropped } from "../../../features/verify/selection.ts";
 
 /** Drops files, of which those marked with `*` are the receipt. Returns the scope, and the paths to verify. */
-async function drop(paths: string): Promise<string | undefined> {
+async function drop(paths: string): Promise<string> {
   const sink = { ...memorySink(), takesReceipt: true };
   await (await aSignedRun({ workers: [{ files: { "model/a": "{}" } }] })).fetch(sink);
   const files = paths.split(" ").map((path) => ({
     path: path.replace("*", ""),
     blob: new Blob([(path.endsWith("*") && sink.receiptBytes?.()) || "{}"]),
   }));
-  const { selection } = (await selectDropped(pickedItemsFromFiles(files))) ?? {};
-  return selection && [selection.scope ?? "loose", ...selection.entries.map(({ path }) => path)].join(" ");
+  const dropped = await selectDropped(pickedItemsFromFiles(files));
+  if (typeof dropped === "string") return dropped;
+  const { selection } = dropped;
+  return [selection.scope ?? "loose", ...selection.entries.map(({ path }) => path)].join(" ");
 }
 
 describe("what is dropped on the verify page", () => {
@@ -34,8 +36,9 @@ describe("what is dropped on the verify page", () => {
     ["a renamed subfolder", "receipt.json* copy/a", "output/model output/model/a"],
     ["a folder with the receipt in it", "copy/receipt.json* copy/a", "output/model output/model/a"],
     ["a task's own receipt.json with a renamed receipt", "receipt.json proof.json*", "loose receipt.json"],
-    ["a file whose receipt is still to come", "a", undefined],
-    ["an output whose receipt is still to come", "output/model/a", undefined],
+    ["a file whose receipt is still to come", "a", "needs-receipt"],
+    ["an output whose receipt is still to come", "output/model/a", "needs-receipt"],
+    ["a receipt whose files are still to come", "receipt.json*", "needs-files"],
   ] as const)
     it(`may be ${what}`, async () => assert.equal(await drop(paths), expected));
 

@@ -50,11 +50,15 @@ class MalformedZip extends Error {}
 export async function zipEntries(archive: LocalFile): Promise<LocalEntry[]> {
   try {
     const { start, listed } = await readDirectory(archive);
-    requireDistinctPaths(listed);
+    const pathOf = pathReaderOf(listed);
+    requireDistinctPaths(listed.map(pathOf));
     if ((listed[0]?.offset ?? start) !== 0) throw new MalformedZip("it has data before its first file");
     const entries: LocalEntry[] = [];
     for (const [index, entry] of listed.entries()) {
-      const file = await openEntry(archive, entry, listed[index + 1]?.offset ?? start);
+      const file = {
+        ...(await openEntry(archive, entry, listed[index + 1]?.offset ?? start)),
+        path: pathOf(entry),
+      };
       if (entry.isSymlink)
         entries.push({
           path: file.path,
@@ -148,9 +152,15 @@ function parseHeader(
   };
 }
 
-function requireDistinctPaths(listed: readonly Header[]): void {
-  const taken = new Set(listed.flatMap(({ path }) => parentsOf(path)));
-  for (const { path } of listed) {
+/** Windows PowerShell separates folders with backslashes. In an archive that uses slashes, a backslash is part of a name. */
+function pathReaderOf(listed: readonly Header[]): (entry: Header) => string {
+  const usesSlashes = listed.some(({ path }) => path.slice(0, -1).includes("/"));
+  return ({ path }) => (usesSlashes ? path : path.replaceAll("\\", "/"));
+}
+
+function requireDistinctPaths(paths: readonly string[]): void {
+  const taken = new Set(paths.flatMap((path) => parentsOf(path)));
+  for (const path of paths) {
     // Windows takes a backslash for a separator.
     if (pathProblem(path.replace(/\/$/, "")) !== undefined || path.split(/[\\/]/).includes(".."))
       throw new MalformedZip(`${path} is not a plain relative path`);

@@ -507,6 +507,16 @@ with zipfile.ZipFile("../r.zip", "w") as z:
     }
   });
 
+  it("takes backslashes for separators only if no path has a slash", async () => {
+    const before = "write = z.write; z.write = lambda path, name: write(path, name.replace('/', chr(92)))";
+    const windows = await aResult(siteWith({ "model/a": "one" }));
+    pack(windows.folder, { before });
+    assert.deepEqual(await windows.strictProblems("../r.zip"), []);
+    const unix = await aResult(siteWith({ "a\\b": "one" }));
+    pack(unix.folder, {});
+    assert.deepEqual(await unix.strictProblems("../r.zip"), []);
+  });
+
   it("names changed and added files", async () => {
     const { folder, write, strictProblems } = await aResult(siteWith({ a: "one" }));
     write("output/a", "a");
