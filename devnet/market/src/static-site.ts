@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
+import { fallbackStatusOf } from "@dekuper/provision/app-pages";
 import sirv from "sirv";
 import { isSameSecret } from "../../light/src/secret.ts";
 import { isLocalOrigin } from "./local-origin.ts";
@@ -33,7 +34,7 @@ export function staticSite(
     else if (path === "/network.json") send(200, "application/json", networkFile);
     else
       files(request, response, () =>
-        send(path.startsWith("/runs/") ? 200 : 404, "text/html", join(folder, "404.html")),
+        send(fallbackStatusOf(folder, path), "text/html", join(folder, "404.html")),
       );
   };
 }

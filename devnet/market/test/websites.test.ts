@@ -37,6 +37,19 @@ describe("a local market", () => {
     await assert.rejects(rpc(rpcUrl, "anvil_getAutomine", []), /not found/);
   });
 
+  it("answers 200 for each page with an id that the app has, and 404 for others", async (t) => {
+    const folder = scratchFolder({ "404.html": "", "runs/[id].html": "", "nodes/[id].html": "" });
+    const server = createServer(staticSite(folder, join(folder, "network.json"))).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const paths = ["/runs/0x12-2", "/nodes/0x12?a=1", "/nodes/0x12/more", "/docs/missing"];
+    assert.deepEqual(
+      await Promise.all(paths.map((path) => statusOf(origin + path, {}))),
+      [200, 200, 404, 404],
+    );
+  });
+
   it("withholds its key from a website whose name resolves to loopback", async (t) => {
     const folder = scratchFolder({ "network.json": "{}" });
     const server = createServer(staticSite(folder, join(folder, "network.json"))).listen(0, "127.0.0.1");

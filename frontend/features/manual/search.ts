@@ -67,8 +67,8 @@ export function searchOf(passages: readonly Passage[]): (query: string) => Searc
   });
   index.addAll(passages);
   return (query) => {
-    const withAllWords = index.search(query, { combineWith: "AND" });
-    const found = withAllWords.length > 0 ? withAllWords : index.search(query);
+    // Each further word raises a score, but a heading with most of them may still beat a text that happens to have all.
+    const found = index.search(query);
     return found.slice(0, MAX_RESULTS).map(({ id, terms }) => {
       const { text, ...passage } = byId.get(id) as Passage;
       return { ...passage, excerpt: excerptOf(text, terms) };

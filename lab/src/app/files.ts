@@ -3,6 +3,7 @@ import { cp, readFile, rename, rm } from "node:fs/promises";
 import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { buildDapp, dappFolder } from "@dekuper/provision/app";
+import { fallbackStatusOf } from "@dekuper/provision/app-pages";
 import type { Progress } from "@dekuper/provision/progress";
 import sirv from "sirv";
 
@@ -16,12 +17,12 @@ export async function installApp(folder: string, progress: Progress, signal?: Ab
   await rename(staged, folder);
 }
 
-/** Answers requests below `/app/`. A run's page has no file of its own, and is rendered by `404.html`. */
+/** Answers requests below `/app/`. A page with an id has no file of its own, and is rendered by `404.html`. */
 export function appHandler(folder: string): RequestListener {
   const files = sirv(folder, { dev: true, etag: true });
   return (request, response) => {
     request.url = request.url?.slice("/app".length) || "/";
-    const status = request.url.startsWith("/runs/") ? 200 : 404;
+    const status = fallbackStatusOf(folder, request.url);
     files(request, response, () =>
       readFile(join(folder, "404.html")).then(
         (page) => void response.writeHead(status, { "content-type": "text/html" }).end(page),

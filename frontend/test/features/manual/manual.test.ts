@@ -44,6 +44,7 @@ describe("the manual in the app", () => {
     const search = searchOf(articles.flatMap(passagesOf));
     for (const query of ["rent single machine", "singl machin rent", "how do I rent out a single mashine"])
       assert.equal(search(query)[0]?.id, "/docs/providers/one-box", query);
+    assert.equal(search("label a new file")[0]?.id, "/docs/guides/use-a-model#label-or-answer-a-file");
     const found = search("WalletConnect").find(({ id }) => id === "/docs/guides/app#limits");
     assert.equal(found?.excerpt[1], "WalletConnect");
     assert.deepEqual([search("qqqzzz"), search(".*(")], [[], []]);

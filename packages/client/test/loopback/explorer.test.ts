@@ -226,9 +226,16 @@ describe("the explorer's search", () => {
       ` ${taskId.toUpperCase()}\n`,
       `${taskId.slice(0, 6)}…${taskId.slice(-4)}`,
       transaction,
+      taskId.slice(2),
+      taskId.slice(2, 10),
     ])
       deepEqual(await find(text), [`task ${taskId}`]);
-    for (const text of [node.address.toLowerCase(), node.address.slice(0, 12), "fjord"])
+    for (const text of [
+      node.address.toLowerCase(),
+      node.address.slice(2),
+      node.address.slice(0, 12),
+      "fjord",
+    ])
       deepEqual(await find(text), [`node ${node.address}`]);
     for (const { address } of [payer, owner])
       for (const text of [address, `${address.slice(0, 6)}…${address.slice(-4)}`])

@@ -15,6 +15,8 @@ export interface SearchMatch {
 
 /** The start of an id, optionally followed by its end, as in `0x1234…abcd`. */
 const ABBREVIATION = /^(0x[0-9a-f]{4,})(?:(?:…|\.\.\.)([0-9a-f]*))?$/;
+/** An id without its `0x`, as in the name of a result folder. Shorter ones could be names, such as `4090`. */
+const BARE_ID = /^(?:[0-9a-f]{8,}|[0-9a-f]{4,}(?:…|\.\.\.)[0-9a-f]*)$/;
 
 /**
  * Finds what a person has typed or pasted: a task's id or transaction, an address, part of a node's name, or the abbreviated
@@ -26,7 +28,8 @@ export async function searchMarket(
   signal?: AbortSignal,
 ): Promise<SearchMatch[]> {
   const text = typed.trim();
-  const matches = text === "" ? [] : await findMatches(market, text.toLowerCase(), signal);
+  const matches =
+    text === "" ? [] : await findMatches(market, text.toLowerCase().replace(BARE_ID, "0x$&"), signal);
   if (matches.length > 0) return matches;
   throw new DekuperError("NOT_FOUND", `Nothing in this market matches ${JSON.stringify(text)}.`, {
     hint: "Give a task's full id, one of its transactions, an address, or a node's name. Names of runs are private.",
