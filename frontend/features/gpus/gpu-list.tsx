@@ -14,8 +14,9 @@ import { describeSilence } from "../peers/listening.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
 import { useIsUnblocked } from "../trust/use-unblocked.ts";
 import styles from "./gpu-list.module.css";
-import { type GpuModel, gpuModelsOf } from "./models.ts";
+import { type GpuModel, gpuModelsOf, isDrained } from "./models.ts";
 import { NodeCard } from "./node-card.tsx";
+import { HealthBadge } from "./node-status.tsx";
 import { Topology } from "./topology.tsx";
 
 const FILTERS: Readonly<Record<string, (machine: Machine) => boolean>> = {
@@ -104,9 +105,11 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
           from <strong>{formatCost(from, token)}</strong> {model ? "an hour" : "a vCPU hour"}
           {props.isInterruptible && ", interruptible"}
         </span>
-        <LinkButton href={form()} variant="primary" aria-label={`Use ${markSimulated(name, props)}`}>
-          Use
-        </LinkButton>
+        {!props.isDraining && (
+          <LinkButton href={form()} variant="primary" aria-label={`Use ${markSimulated(name, props)}`}>
+            Use
+          </LinkButton>
+        )}
       </div>
       {isOpen && (
         <div className={styles.providers}>
@@ -118,9 +121,11 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
                 token={token}
                 peers={peers}
                 action={
-                  <LinkButton size="small" href={form({ only: node.address })}>
-                    Use this provider
-                  </LinkButton>
+                  !isDrained(peers.presence.get(node.address)) && (
+                    <LinkButton size="small" href={form({ only: node.address })}>
+                      Use this provider
+                    </LinkButton>
+                  )
                 }
               />
             ))}
@@ -138,11 +143,13 @@ function Availability({
   online,
   free,
   isFreeExact,
+  isDraining,
   peers,
 }: GpuModel & { peers: PresenceState }) {
   const providers = counted(online, "provider");
   if (!nodes.some(({ offer }) => offer && isReachableFromBrowser(offer)))
     return <Badge>Command line only</Badge>;
+  if (isDraining) return <HealthBadge health="draining" />;
   if (online === 0) return <Badge>{describeSilence(peers)}</Badge>;
   if (model === "") return <Badge tone="good">At {providers}</Badge>;
   if (free === 0) return <Badge tone="warning">All busy at {providers}</Badge>;

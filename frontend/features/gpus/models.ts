@@ -19,6 +19,8 @@ export interface GpuModel {
   /** The number of online nodes with this model that the app can order from. `free` is the number of their free GPUs. */
   readonly online: number;
   readonly free: number;
+  /** True if no node can be ordered from, and one says that it is drained. */
+  readonly isDraining: boolean;
   /** The number of these GPUs at all nodes, and at those that are online. */
   readonly gpus: number;
   readonly onlineGpus: number;
@@ -40,6 +42,9 @@ export const formatMbOrGb = (mib: number): string =>
 /** Tells whether a node is online, has this app's protocol number, and is not drained. */
 export const canOrderFrom = (heartbeat: Pick<Heartbeat, "protocol" | "health"> | undefined): boolean =>
   heartbeat?.protocol === PROTOCOL && heartbeat.health !== "draining";
+
+export const isDrained = (presence: Presence | undefined): boolean =>
+  presence?.heartbeat.health === "draining";
 
 /** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. Simulated GPUs follow real ones. */
 export function gpuModelsOf(
@@ -82,6 +87,7 @@ export function gpuModelsOf(
       nodes: [...new Map([...heard, ...same].map(({ node }) => [node.address, node])).values()],
       online: byNode.length,
       free: byNode.reduce((sum, entry) => sum + freeAt(entry), 0),
+      isDraining: heard.length === 0 && same.some(({ node }) => isDrained(presence.get(node.address))),
       gpus: countGpus(same.map(({ machine }) => machine)),
       onlineGpus: countGpus(heard.map(({ machine }) => machine)),
       isFreeExact: heard.every(({ offer }) =>

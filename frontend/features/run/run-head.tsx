@@ -65,7 +65,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {(words.isLive || keptUntil) && run.phase !== "stopping" && (
               <ExtendButton run={run} token={token} />
             )}
-            {words.isLive && run.phase !== "stopping" && (
+            {words.isLive && run.phase !== "stopping" && run.state !== "left" && (
               <MoveButton run={run} token={token} isOpen={isMoveOpen} setOpen={setMoveOpen} />
             )}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}

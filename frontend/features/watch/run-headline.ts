@@ -3,7 +3,7 @@ import { describeStop, endKindOf, endRuleOf } from "@dekuper/client/internal/run
 import { describeEndKind } from "@dekuper/client/internal/states";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
-import { type EndSummary, isInstalling, type RunView } from "./run-view.ts";
+import { type EndSummary, endOf, isInstalling, type RunView } from "./run-view.ts";
 
 export interface RunHeadline {
   readonly title: string;
@@ -48,7 +48,8 @@ export function runHeadline(
     return endHeadline({ kind: ended ? endKindOf({ ended }) : "stopped", words });
   }
   if (phase === "ended" || phase === "warm")
-    return run.state === "left"
+    // An unfinished record is about to be taken up, and its provider may still say why there is no result.
+    return run.state === "left" && run.local?.isFinished !== false
       ? endHeadline({ kind: "abandoned", words: "" })
       : { title: "Ended", tone: "neutral", isLive: false, hasFailed: false };
   const live = (title: string, tone: Tone, text?: string): RunHeadline => ({
@@ -79,6 +80,9 @@ export function runHeadline(
     };
   if (phase === "stopping" || status?.ended?.reason === "requested")
     return live("Stopping", "warning", keepOpen("You pay until the provider has saved the files."));
+  // A provider that has left has no result to save. The supervisor has yet to decide whether another takes the run.
+  if (status?.left !== undefined && status.result === undefined)
+    return { ...endHeadline(endOf(status)), isLive: true, hasFailed: false };
   const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
   if (phase === "delivering" || status?.phase === "ending" || status?.phase === "over")
     return live("Saving the result", "info");

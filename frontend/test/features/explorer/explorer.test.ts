@@ -95,6 +95,7 @@ it("a drained node's GPUs are not free, and do not set the lowest price", () => 
     [other.address, heard("healthy")],
   ]);
   assert.partialDeepStrictEqual(gpuModelsOf([cheap, other], presence), [
-    { free: 1, online: 1, from: 2_800_000n },
+    { free: 1, online: 1, from: 2_800_000n, isDraining: false },
   ]);
+  assert.partialDeepStrictEqual(gpuModelsOf([cheap], presence), [{ online: 0, isDraining: true }]);
 });

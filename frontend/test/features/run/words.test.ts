@@ -26,6 +26,14 @@ describe("words that people read", () => {
     );
   });
 
+  it("says nothing false of a run whose page closed before it could start", () => {
+    const left = { state: "left", phase: "ended", local: { isFinished: false } } as Parameters<
+      typeof runHeadline
+    >[0];
+    assert.equal(runHeadline(left, {}, 100).title, "Ended");
+    assert.equal(wordsOf({ phase: "over", attempt: 0, left: { reason: "no-key" } }).title, "Not started");
+  });
+
   it("tells the installation from the command", () => {
     const status = { phase: "running", attempt: 1, startedAt: 90 };
     assert.equal(wordsOf({ ...status, isInSetup: true }).title, "Installing packages");
