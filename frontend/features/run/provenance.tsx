@@ -4,34 +4,21 @@ import {
   describePackageCounts,
   describeUploads,
   machineFactsOf,
-  type Provenance,
 } from "@dekuper/client/internal/runs";
-import { skipToken, useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Card } from "../../ui/page.tsx";
-import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./run.module.css";
-
-function useProvenance(run: RunSectionProps["run"]): Provenance | undefined {
-  const supervision = useSupervision();
-  const dekuper = supervision?.accessOf(run.consumer) && supervision.dekuper;
-  const { data } = useQuery({
-    // The packages are known once the run has ended.
-    queryKey: ["provenance", idOf(run), run.phase, dekuper !== undefined],
-    queryFn: dekuper ? async () => (await dekuper.read(run).provenance()) ?? null : skipToken,
-  });
-  return data ?? undefined;
-}
+import { RunCode } from "./run-code.tsx";
+import { useProvenances } from "./use-provenance.ts";
 
 const lines = (texts: readonly string[]): ReactNode =>
   texts.length > 0 && <code className={styles.value}>{texts.join("\n")}</code>;
 
 /** The code, inputs, packages and hardware that a run had. */
 export function ProvenanceCard({ run }: Pick<RunSectionProps, "run">) {
-  const record = useProvenance(run);
+  const [record] = useProvenances([run]);
   if (record === undefined) return null;
   const { git, uploads, downloads = [], packages = [], launchedWith } = record;
   const { cpu, driver } = machineFactsOf(record);
@@ -55,6 +42,7 @@ export function ProvenanceCard({ run }: Pick<RunSectionProps, "run">) {
     <Card className="stack">
       <h2>Code and packages</h2>
       <Facts facts={facts.filter(([, value]) => value)} />
+      <RunCode run={run} />
       {inImage && (
         <details>
           <summary>The image's packages</summary>

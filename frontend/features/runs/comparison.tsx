@@ -11,6 +11,7 @@ import type { RunListEntries } from "../watch/entries.ts";
 import { joinMetrics } from "../watch/figures.ts";
 import { summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
+import { Differences } from "./differences.tsx";
 import { uniqueLabelsOf } from "./labels.ts";
 import styles from "./runs.module.css";
 
@@ -22,7 +23,7 @@ interface ComparisonProps {
   readonly onClear: () => void;
 }
 
-/** Compares one metric of the selected runs in a chart that sticks to the bottom of the window. */
+/** Compares one metric of the selected runs in a chart that sticks to the bottom of the window. Of two, it lists the differences. */
 export function Comparison({ runs, entries, preferred, onClear }: ComparisonProps) {
   const supervision = useSupervision();
   const dekuper = supervision?.dekuper;
@@ -85,6 +86,7 @@ export function Comparison({ runs, entries, preferred, onClear }: ComparisonProp
           )}
         </ChartGrid>
       )}
+      {runs.length === 2 && <Differences runs={runs} labels={labels} />}
     </section>
   );
 }

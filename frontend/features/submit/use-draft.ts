@@ -7,6 +7,7 @@
 import { type Machine, parseGpu } from "@dekuper/protocol";
 import Router from "next/router";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
+import { useLeaveWarning } from "../../ui/use-leave-warning.ts";
 import { useSettled } from "../../ui/use-settled.ts";
 import type { Draft, DraftUpdate } from "../draft/draft.ts";
 import { gpuOf, isFormEditable, undefinedIfInvalid, withGpu } from "../draft/edit.ts";
@@ -65,6 +66,9 @@ export function useDraft() {
   const [open, setOpen] = useState<OpenDraftState>();
   const latest = useRef<OpenDraftState>(undefined);
   const openings = useRef(0);
+  /** The added files that are still being read. Until then, the draft is saved without them. */
+  const [additions, setAdditions] = useState<readonly Promise<unknown>[]>([]);
+  useLeaveWarning(additions.length > 0);
   /** Sets the GPU and the provider that the URL named. They follow the user through the choices, until the first edit. */
   const fromUrl = useRef<(draft: Draft) => Draft>(undefined);
   const show = (next: OpenDraftState): void => {
@@ -160,9 +164,14 @@ export function useDraft() {
       fromUrl.current = undefined;
       keep(withEditsTracked(draft, next.isPreselected ? asPreselected(next) : next));
     },
-    changeFiles: (change: DraftUpdate): Promise<unknown> => apply(change, true),
+    changeFiles: (change: DraftUpdate): Promise<unknown> => {
+      const adding = apply(change, true);
+      setAdditions((before) => [...before, adding]);
+      return adding.finally(() => setAdditions((before) => before.filter((one) => one !== adding)));
+    },
     /** Rereads the files and returns the updated draft, or undefined if another draft was opened in the meantime. */
-    readFiles: (): Promise<Draft | undefined> => apply(rereadSources),
+    readFiles: (): Promise<Draft | undefined> =>
+      Promise.allSettled(additions).then(() => apply(rereadSources)),
     choose,
     /** Opens a new draft, and leaves the current one as it is. */
     openCopy: (copy: Draft): Promise<void> => begin(saveImportedDraft(copy).then((name) => [name, copy])),
