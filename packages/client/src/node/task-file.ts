@@ -46,6 +46,7 @@ import {
   restoredLayoutOf,
   withRecordedVariables,
 } from "./provenance/restoration.ts";
+import { readPrivacy } from "./provenance/shareable.ts";
 import { realFolder } from "./repository.ts";
 import { checkOutputTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
@@ -220,6 +221,7 @@ export async function loadTask(from: {
     const { projectPaths = [], pythonPath = [], environments = [] } = layout ?? {};
     const written = {
       file: read,
+      ...(await readPrivacy(folder, found)),
       ...(restored?.origin ?? { ...(checkout && gitStateOf(checkout, inputs)), commits: inputs.commits }),
       uploads: task.inputs && { files: inputFacts?.files ?? 0, bytes: inputFacts?.bytes ?? 0 },
       layout: { projectPaths, pythonPath, environments, sharedLinks: local.sharedLinks ?? [] },
