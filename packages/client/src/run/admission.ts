@@ -271,12 +271,13 @@ async function carryOut(
   const late = await keepLateSuccesses(account, entries, decided.decisions, options);
   const decisions = new Map(entries.map((entry, at) => [entry, late[at] as AdmissionDecision]));
   members = members.filter(({ entry }) => decisions.get(entry)?.follows === undefined);
-  if (proposed !== undefined && members.length > 0 && stopped.length > 0 && options.resume) {
+  for (const { entry } of members)
+    await setAttemptsAside(account, entry, leaving.get(entry) ?? [], options.signal);
+  // The saved work of a replaced run is final only now, and that of a trial's earlier attempt has moved.
+  if (proposed !== undefined && members.length > 0 && stopped.length + leaving.size > 0 && options.resume) {
     ({ members } = await withFinalSavedWork(account, { ...proposed, members }, options));
     consents = await consentToRuns(account, members, options, [...consents.values()].at(-1));
   }
-  for (const { entry } of members)
-    await setAttemptsAside(account, entry, leaving.get(entry) ?? [], options.signal);
   const handles = new Map<LoadedSubmission, RunHandle>();
   for (const [entry, decision] of decisions)
     if (decision.follows)

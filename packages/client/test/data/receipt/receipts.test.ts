@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import {
   cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   readFileSync,
   renameSync,
@@ -213,7 +214,8 @@ describe("verifying files", () => {
     const sink = await folderSink(folder);
     await sink.preserve({ id: "replaced", isRestored: true });
     await (await aSignedRun(siteWith({ after: "2" }))).fetch(sink);
-    assert.equal(readFileSync(at("earlier-2/output/before"), "utf8"), "1");
+    const [moved = ""] = globSync("earlier-*/output/before", { cwd: folder });
+    assert.equal(readFileSync(at(moved), "utf8"), "1");
     assert.ok((await verify()).isVerified);
   });
 
