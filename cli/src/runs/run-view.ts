@@ -23,11 +23,11 @@ export interface RunJson
 export function runJson(run: RunOverview): RunJson {
   const { taskId, consumer, order, leases, state, ratePerHour, orderedAt, endedAt, paid } = run;
   const { id, name, phase, isActive, startedAt, cost, atMost, extendedSeconds, queue, warmUntil } = run;
-  const { isSuperseded, sweep, controller, allowance, end, supervisor, local } = run;
+  const { isSuperseded, isStranded, sweep, controller, allowance, end, supervisor, local } = run;
   return {
     ...{ taskId, consumer, order, leases, state, ratePerHour, orderedAt, endedAt, paid },
     ...{ id, name, phase, isActive, startedAt, cost, atMost, extendedSeconds, queue, warmUntil },
-    ...{ isSuperseded, sweep, controller, allowance },
+    ...{ isSuperseded, isStranded, sweep, controller, allowance },
     timeLimitAt: run.timeLimitAt ?? null,
     conditions: run.conditions.map(publicCondition),
     end: end ? { ...end, error: end.error ? { ...end.error, parts: undefined } : null } : null,

@@ -109,6 +109,17 @@ describe("the deletion of a run", () => {
     assert.deepEqual(await node.delete(lease), []);
   });
 
+  it("leaves a job's place on its lease, which only its consumer can list", async (t) => {
+    const node = await aNode(t);
+    const lease = node.begin(2);
+    node.journal.recordResult(lease, aResult(), { keepsUntil: 80, heldAt: 50 });
+    node.follow(lease, 2);
+    await node.delete(lease, 1);
+    const deletions = new DeletionJournal(node.db, new Uint8Array(32), Date.now);
+    assert.deepEqual(deletions.jobsOf(lease, OWNER), { handOvers: [50], deleted: [1] });
+    assert.deepEqual(deletions.jobsOf(lease, address(4)), { handOvers: [], deleted: [] });
+  });
+
   it("ignores another account, and answers it as for an unknown lease", async (t) => {
     const node = await aNode(t);
     const lease = node.begin(2);

@@ -18,7 +18,7 @@ import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import { GroupRecords } from "./groups/group-records.ts";
 import { withUntouchedMembers } from "./groups/member-store.ts";
-import { type GroupSummary, summarizeGroups } from "./groups/summary.ts";
+import { type GroupSummary, summarizeGroups, unfoldedMembers } from "./groups/summary.ts";
 import { describeChanges, withLogEntries } from "./health/run-log.ts";
 import type { Host } from "./host.ts";
 import { findNextJob, isHoldingMachine } from "./machines/succession.ts";
@@ -43,6 +43,7 @@ import {
   runsReusing,
   withOpenRecords,
 } from "./record-heads.ts";
+import { RemoteJobs } from "./remote/remote-jobs.ts";
 import { concealRecord, redactorOf, revealRecord } from "./secrets.ts";
 import { type RunSelection, selectRuns } from "./selection.ts";
 
@@ -57,6 +58,9 @@ export interface AccountSigner extends Signer {
   /** Tops up this key's balance from the current key. Set for a former key, and for a managed run's allowance. */
   readonly fund?: ((demand: FundingNeed) => Promise<void>) | undefined;
 }
+
+/** How long the app's poll waits for other machines' jobs. Those that come later are in its next one. */
+const REMOTE_PATIENCE_MS = 1_500;
 
 const newestFirst = (one: RunRecord, other: RunRecord): number => other.createdAt - one.createdAt;
 
@@ -75,6 +79,17 @@ function withAllowances(
   return [...own, ...given.filter((one) => !own.some(({ consumer }) => consumer === one.consumer))];
 }
 
+/** A controller reports its runs itself. */
+function withoutManaged(
+  ordered: readonly ConsumerOrders[],
+  allowances: readonly Allowance[],
+): ConsumerOrders[] {
+  const managed = withDescendants(allowances).flatMap(({ name, address }) =>
+    isManagedName(name) ? address : [],
+  );
+  return ordered.filter(({ consumer }) => !managed.includes(consumer));
+}
+
 /** A user's account: all of their keys, and this machine's records of their runs. */
 export class Account {
   readonly host: Host;
@@ -84,6 +99,8 @@ export class Account {
   readonly allowances: Allowances | undefined;
   readonly controllers: Controllers;
   readonly groups: GroupRecords;
+  readonly #remote: RemoteJobs;
+  #refreshing: Promise<void> | undefined;
   #checked: Promise<void> | undefined;
 
   /** If `access` is another instance of the same account, the two share their allowances and controllers. */
@@ -97,6 +114,9 @@ export class Account {
     this.allowances = isShared
       ? access.allowances
       : access && new Allowances({ ...access, signers, check, lock });
+    this.#remote = isShared
+      ? access.#remote
+      : new RemoteJobs(this.host, (consumer) => this.access(consumer), access?.store);
     this.controllers = isShared ? access.controllers : new Controllers(this);
   }
 
@@ -206,6 +226,8 @@ export class Account {
         throw new DekuperError("RUN_EXISTS", `Another process has just submitted ${record.name}.`, {
           hint: "Try again.",
         });
+      // From its first revision on, another machine's run is this one's to supervise.
+      if (stored?.foreign !== undefined && stored.revision === 0) return [stored, { ...stored }];
       const isTaken = stored !== undefined && (runOf(stored) !== undefined || (isLive && stored.controller));
       return [stored, isTaken ? stored : record];
     });
@@ -216,18 +238,44 @@ export class Account {
     return this.#join(...(await this.#read(() => this.records(isStrict))));
   }
 
+  /** Like `list`, but with the jobs of other machines. A slow node does not hold it up. */
+  async listOwn(): Promise<InternalOverview[]> {
+    const ordered = await this.#ordered();
+    this.#refreshing ??= this.#remote
+      .refresh(ordered)
+      .catch(() => undefined) // the next poll tries again
+      .finally(() => {
+        this.#refreshing = undefined;
+      });
+    await Promise.race([this.#refreshing, this.host.clock.sleep(REMOTE_PATIENCE_MS)]);
+    return this.#join(...(await this.#read(() => this.records(), undefined, Promise.resolve(ordered))));
+  }
+
+  /** Asks the node of another machine's run whether a later job has its lease, and records that. */
+  async refreshRemote(record: RunRecord): Promise<void> {
+    const { consumer } = record;
+    const tasks = await readMinedOrders(this.access(consumer).market, ordersIn(record).slice(-1));
+    await this.#remote.refresh([{ consumer, tasks }], true);
+  }
+
   /**
-   * Like `list`, but includes the runs of the account's allowances. Those runs never affect a decision to order. With a
+   * Like `listOwn`, but includes the runs of the account's allowances. Those runs never affect a decision to order. With a
    * selection, other ended runs may be missing.
    */
   async listAll(selection?: RunSelection): Promise<InternalOverview[]> {
     const { store } = this.host;
     const listing = this.allowances?.list();
-    const reading = Promise.all([this.#ordered(), listing]);
+    const reading = Promise.all([this.#ordered(), listing]).then(async ([own, allowances = []]) => {
+      await this.#remote.refresh(
+        withoutManaged(withAllowances(own, allowances), allowances),
+        selection?.isUrgent,
+      );
+      return [own, allowances] as const;
+    });
     let skipped = new Set<Hex>();
     const read = async (): Promise<RunRecord[]> => {
+      const [own, allowances] = await reading;
       if (selection === undefined) return store.all(false);
-      const [own, allowances = []] = await reading;
       const hasControllers = allowances.some(({ name }) => isManagedName(name));
       return loadSelectedRecords(store, false, (heads) => {
         const selected = selectRuns(heads, withAllowances(own, allowances), selection, hasControllers);
@@ -263,10 +311,17 @@ export class Account {
     const lists = new Set(heads.flatMap(({ trial }) => (trial?.kind === "list" ? trial.sweepId : [])));
     const groups = await Promise.all([...lists].map((id) => this.host.store.groups.load(id)));
     const members = groups.flatMap((group) => group?.members ?? []);
+    const shown = heads.filter(({ consumer }) => consumers.has(consumer));
+    const unsupervised = new Set<Hex>();
+    for (const { id, untouched, isAtRest } of unfoldedMembers(shown)) {
+      const record = isAtRest ? undefined : (untouched ?? (await this.host.store.load(id)));
+      if (record !== undefined && !(await this.host.locks.supervisorOf(record))) unsupervised.add(id);
+    }
+    const dropped = new Set(members.flatMap(({ id, isDropped }) => (isDropped ? id : [])));
     return summarizeGroups(
-      heads.filter(({ consumer }) => consumers.has(consumer)),
+      shown,
       ordered.flatMap(({ tasks }) => tasks),
-      new Set(members.flatMap(({ id, isDropped }) => (isDropped ? id : []))),
+      { dropped, unsupervised },
       this.now(),
     );
   }

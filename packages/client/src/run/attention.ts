@@ -7,9 +7,9 @@ import { isOpenRequest, type RunRecord, stopRequestOf } from "./record.ts";
 /** An order that nobody has worked on for this long goes on only if the user says so. */
 const ABANDONED_AFTER_MS = 10 * 60_000;
 
-/** Tells whether a run is unfinished, or still has a pending request such as a stop. */
-export const hasWorkLeft = ({ isClosed, wishes }: RunRecord): boolean =>
-  !isClosed || wishes.some(isOpenRequest);
+/** Tells whether a run is unfinished, or has a pending request such as a stop. Another machine's is not, if it was only listed. */
+export const hasWorkLeft = ({ isClosed, wishes, foreign, revision }: RunRecord): boolean =>
+  (!isClosed && !(foreign && revision === 0)) || wishes.some(isOpenRequest);
 
 /** The chain decides for a run whose record no supervisor has written, because such a record is never closed. */
 export const needsSupervisor = ({ record, isActive }: InternalOverview): boolean =>

@@ -97,6 +97,8 @@ export interface LocalRun {
   readonly download: "none" | "failing" | "done";
   /** True if nothing is left to supervise. */
   readonly isFinished: boolean;
+  /** True if only its payments remain. */
+  readonly isDeleted: boolean;
 }
 
 function controlOf({ controller }: RunRecord): LocalRun["control"] {
@@ -133,5 +135,6 @@ export function localRunOf(record: RunRecord): LocalRun {
     hasCheckpoint: record.saved?.hasCheckpoint === true,
     download: record.isDelivered ? "done" : retries.deliver ? "failing" : "none",
     isFinished: record.isClosed === true,
+    isDeleted: record.deletion !== undefined,
   };
 }

@@ -4,23 +4,17 @@
  */
 
 import { hasSecretName, isSecret } from "@dekuper/project/secrets";
-import {
-  isDekuperError,
-  jobRefOf,
-  MAX_NOTE_BYTES,
-  type RunNote,
-  runNoteSchema,
-  tryParseJson,
-} from "@dekuper/protocol";
+import { MAX_NOTE_BYTES, type RunNote, specDigest } from "@dekuper/protocol";
 import { base64 } from "@scure/base";
-import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
+import { stringToBytes } from "viem";
+import { fetchNote, noteKeyOf } from "../data/fetch-note.ts";
 import { fetchSpec } from "../data/fetch-spec.ts";
 import { mergeHolders } from "../model/exposure.ts";
-import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import { firstOrderOf, leaseAt, type NodeLeaseRef, type Run } from "../model/run.ts";
+import type { GroupSubmission } from "../model/group-submission.ts";
+import { firstOrderOf, leaseAt, type Run } from "../model/run.ts";
 import { ownVariablesOf } from "../task/env/inline-secrets.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
-import type { Account, AccountSigner } from "./account.ts";
+import type { Account } from "./account.ts";
 import { ownHoldersOf } from "./consent/recorded.ts";
 import type { InternalOverview } from "./overview.ts";
 import { secretNamesOf } from "./provenance/written-task.ts";
@@ -97,8 +91,9 @@ export function settingsOfRecord({
 }
 
 function trialOf(
-  { sweepId, sweep, values, replica }: Trial,
+  { sweepId, sweep, number, kind, values, replica }: Trial,
   { secrets }: Pick<Run, "secrets">,
+  submission: GroupSubmission | undefined,
 ): RunNote["trial"] {
   const shown = Object.entries(values).map(([name, value]) => {
     const isHidden =
@@ -106,13 +101,14 @@ function trialOf(
     return [name, isHidden ? MASK : truncate(value, NOTE_LIMITS.value)];
   });
   const trial = { sweepId, sweep, values: Object.fromEntries(shown) };
-  return replica ? { ...trial, replica: { name: replica.name, seat: replica.seat } } : trial;
+  if (replica) return { ...trial, replica: { name: replica.name, seat: replica.seat } };
+  return { ...trial, number, ...(kind === "list" && { isList: true }), ...(submission && { submission }) };
 }
 
 /** Builds the note for a run's current lease at a site. */
 async function noteOf(
   { host }: Account,
-  { trial, resumes, task, origin }: RunRecord,
+  { name, trial, resumes, task, origin }: RunRecord,
   run: Run,
   site: number,
 ): Promise<RunNote> {
@@ -120,9 +116,14 @@ async function noteOf(
   const before = resumes && (await host.store.load(resumes).catch(() => undefined));
   const parent = (before && (before.run?.leases[0]?.taskId ?? ordersIn(before).at(-1))) ?? resumes;
   const former = (run.former ?? []).flatMap((lease) => (site === 0 && lease.site === 0 ? lease.taskId : []));
+  const { job } = leaseAt(run, site);
+  // A run that changes providers is no new launch.
+  const group = trial && former.length === 0 ? await host.store.groups.load(trial.sweepId) : undefined;
   return {
     ...(settingsOfRecord({ task, run, origin }) as RunNote),
-    ...(trial && { trial: trialOf(trial, run) }),
+    name,
+    ...(job && { job: { number: job, id: run.taskId, specDigest: run.specDigest ?? specDigest(run.spec) } }),
+    ...(trial && { trial: trialOf(trial, run, group?.submission) }),
     ...(parent && { resumes: parent }),
     ...(run.leases[site]?.taskId !== firstOrderOf(run) && { first: run.taskId }),
     ...(former.length > 0 && { former }),
@@ -152,13 +153,10 @@ function shrinkNote(whole: RunNote): RunNote {
     const note = { ...short, env: bySize.slice(0, count), moreEnv: env.length - count || undefined };
     if (isSmall(note)) return note;
   }
-  const { image, workers, resources, resumes, first } = whole;
-  return { image, workers, resources, resumes, first, command: "…", env: [], moreEnv: env.length };
+  const { name, job, trial, image, workers, resources, resumes, first } = whole;
+  const identity = { name, job, trial: trial && { ...trial, values: {} }, resumes, first };
+  return { ...identity, image, workers, resources, command: "…", env: [], moreEnv: env.length };
 }
-
-/** Derives the key that encrypts one order's notes. No node ever receives it. */
-const noteKeyOf = (key: SpendingKey, { taskId }: NodeLeaseRef) =>
-  taskKeyOf(key, sha256(concat([toHex("note"), taskId])));
 
 /** Returns the encrypted note that a site's node receives along with the task's key. */
 export async function encryptNote(
@@ -195,24 +193,4 @@ export async function readNote(
   // A spec does not record which variables the user marked as secret, so hide every value that could be one.
   const secrets = Object.keys(spec.env).filter((name) => !NON_SECRET_PATTERN.test(spec.env[name] ?? ""));
   return { ...settingsOf({ spec, secrets }), ...(spec.after && { resumes: spec.after }) };
-}
-
-const MISSING_NOTE_CODES: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT"];
-
-export async function fetchNote(
-  { links, key }: AccountSigner,
-  lease: NodeLeaseRef,
-  signal?: AbortSignal,
-): Promise<RunNote | undefined> {
-  const { node } = lease;
-  try {
-    const { note } = await links.ask(node, "note", jobRefOf(lease), signal);
-    if (note === undefined) return undefined;
-    const text = bytesToString(await noteKeyOf(key, lease).open(base64.decode(note)));
-    // Validate the note, because the holder of an allowance can put anything in it.
-    return runNoteSchema.safeParse(tryParseJson(text)).data;
-  } catch (error) {
-    if (isDekuperError(error) && MISSING_NOTE_CODES.includes(error.code)) return undefined;
-    throw error;
-  }
 }

@@ -83,6 +83,8 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   /** The name of the sweep, if the run is a trial. */
   readonly sweep?: string | undefined;
   readonly supervisor?: LockHolder | undefined;
+  /** True if the run needs a provider, and nothing will start it, because it has no supervisor. Attach to it. */
+  readonly isStranded: boolean;
   /** What keeps failing in the background, such as a stop or the copies of checkpoints. Empty if all is well. */
   readonly conditions: readonly Condition[];
   /** Set for a managed run. The run's `cost` and `paid` include the controller, but its other amounts do not. */
@@ -244,6 +246,7 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
   const isAhead =
     supervisor?.isController === true &&
     (phase === "running" || (phase === "delivering" && record?.phase !== "stopping" && end === undefined));
+  const { specDigest } = record?.foreign ?? {};
   const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
   const queue = record && ORDERING_PHASES.includes(phase) ? queuePlaceOf(record) : undefined;
@@ -252,6 +255,7 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
   );
   return {
     ...chain,
+    ...(specDigest && { order: { ...chain.order, specDigest } }),
     paid: chain.paid + paid,
     id:
       record?.round === undefined && run?.spec?.keep === undefined
@@ -275,6 +279,12 @@ export function overviewOf(known: OverviewSources, now: number): InternalOvervie
     isSuperseded: next !== undefined,
     sweep: trial?.sweep,
     supervisor,
+    isStranded:
+      supervisor === undefined &&
+      record !== undefined &&
+      record.foreign === undefined &&
+      ORDERING_PHASES.includes(phase) &&
+      billed.length === 0,
     conditions: record === undefined ? [] : conditionsOf(record, { billed, isOver: phase === "ended" }),
     ...(controller && { controller }),
     isListed: !deletion && (first !== undefined || record?.terms?.waits === true),
@@ -298,7 +308,16 @@ export function offlineOverviewOf(key: SpendingKey, record: RunRecord, now: numb
     ratePerHour: 0n,
     paid: 0n,
   }));
-  return { ...overview, taskId: run.taskId, leases, state, phase, isActive, isListed: true };
+  return {
+    ...overview,
+    taskId: run.taskId,
+    leases,
+    state,
+    phase,
+    isActive,
+    isStranded: false,
+    isListed: true,
+  };
 }
 
 function controllerOf({ record, controller: order }: OverviewSources, now: number) {

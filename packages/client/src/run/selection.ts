@@ -18,6 +18,8 @@ export interface RunSelection {
   readonly newest?: number;
   /** Leaves out the members of sweeps and lists, except those under way and one of each group. */
   readonly foldsGroups?: boolean;
+  /** Asks for other machines' jobs even at the nodes that did not answer a moment ago. */
+  readonly isUrgent?: boolean;
 }
 
 /** Records and orders that only make sense together: a run with its moves, or all runs of a kept machine. */

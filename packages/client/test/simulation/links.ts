@@ -14,7 +14,17 @@ import type { Program } from "./program.ts";
 import type { Provider } from "./provider.ts";
 import type { ClientTrust } from "./trust.ts";
 
-const QUESTIONS = ["offer", "prepare", "quote", "status", "extend", "spec", "members"] as const;
+const QUESTIONS = [
+  "offer",
+  "prepare",
+  "quote",
+  "status",
+  "extend",
+  "spec",
+  "note",
+  "jobs",
+  "members",
+] as const;
 /** These requests change what a pod does. */
 const COMMANDS = ["start", "stop", "pause", "rerun"] as const;
 const isAmong = <Kind extends string>(kinds: readonly Kind[], kind: string): kind is Kind =>

@@ -61,7 +61,7 @@ export interface Site {
   readonly isStalled: boolean;
 }
 
-type HandOver = Pick<RequestOf<"start">, "key" | "salt" | "spec" | "inputs" | "checkpoint">;
+type HandOver = Pick<RequestOf<"start">, "key" | "salt" | "spec" | "inputs" | "checkpoint" | "note">;
 
 /** A task whose key the node has, and what its command has done. */
 interface Round {
@@ -100,6 +100,7 @@ export class Pod {
   wantedAt = 0;
   handOver: RunStatus["handOver"];
   left: RunStatus["left"];
+  note: string | undefined;
   keepsUntil: number | undefined;
   pause: { readonly until: number; readonly isFinal: boolean } | undefined;
   /** Set once the commands must end. */
@@ -158,6 +159,7 @@ export class Pod {
       step: saved?.step ?? 0,
       saved,
     };
+    this.note = handOver.note;
     this.keepsUntil = undefined;
   }
 

@@ -135,6 +135,15 @@ export class Provider implements Site {
     return { digests: round ? [round.sealedSpec] : [] };
   }
 
+  note(request: RequestOf<"note">, consumer: Address): AnswerOf<"note"> {
+    return { note: this.#find(request, consumer).note };
+  }
+
+  jobs({ taskId }: RequestOf<"jobs">): AnswerOf<"jobs"> {
+    const { earlier = [] } = this.pods.get(taskId) ?? {};
+    return { handOvers: earlier.map(({ handOver }) => handOver?.at ?? null), deleted: [] };
+  }
+
   kept(request: RequestOf<"kept">, consumer: Address): AnswerOf<"kept"> {
     this.observer.onAcknowledged?.(this.#find(request, consumer), request.checkpoint);
     return {};

@@ -25,7 +25,20 @@ const RETRY_SECONDS = 15;
 const ENDORSER = address(99);
 const STRANGER_RATE = 1_800_000n;
 /** What a user needs to watch and leave a node that already has a lease, and to rescue its files. */
-const LEAVING = ["status", "spec", "logs", "get", "parts", "saving", "kept", "pause", "stop", "dial"];
+const LEAVING = [
+  "status",
+  "spec",
+  "note",
+  "jobs",
+  "logs",
+  "get",
+  "parts",
+  "saving",
+  "kept",
+  "pause",
+  "stop",
+  "dial",
+];
 /** How long a change on the chain may go unnoticed, in milliseconds. A key gets only the time of the RPC's answer. */
 const RPC_LATENCY_MS = 300;
 const CACHE_MS: Readonly<Record<string, number>> = {

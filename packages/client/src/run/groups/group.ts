@@ -8,12 +8,15 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
+import { type TrialState, trialStateOf } from "../../task/trial-report.ts";
 import { describeTrial, type TrialValues } from "../../task/trials.ts";
+import { type DeletedMembers, deletedMembersOf } from "../deletion/deleted-members.ts";
 import { hasName } from "../namesakes.ts";
 import { type InternalOverview, type RunOverview, recordIn } from "../overview.ts";
-import type { RunRecord, Trial } from "../record.ts";
+import { isRemote, type RunRecord, type Trial } from "../record.ts";
 import { isLead } from "../roles/members.ts";
 import { belongsToProject } from "../saved-work.ts";
+import { mayStartMore, type NotStarted, notStartedOf } from "./not-started.ts";
 import { type GroupKind, kindOf } from "./record.ts";
 
 /**
@@ -32,10 +35,16 @@ export interface RunGroup {
   readonly members: readonly GroupMember[];
   /** For a task with roles, the member whose outcome is the group's. It is also the first of `members`. */
   readonly lead?: RunOverview | undefined;
-  /** The cost of all members so far. */
+  /** The cost of all members so far, including those that are deleted. */
   readonly cost: bigint;
   /** True while any member is billed, or may still order a provider. */
   readonly isActive: boolean;
+  /** True if members wait, and no supervisor will start them. Attach to the members. */
+  readonly isStranded: boolean;
+  /** If another machine has launched the group, `members` has only those that have started. This counts the others. */
+  readonly notStarted: NotStarted;
+  /** @internal */
+  readonly deleted: DeletedMembers;
   /** @internal Active runs of this name and project that are no members, because the code has changed since they began. */
   readonly outdated: readonly RunOverview[];
 }
@@ -67,12 +76,14 @@ const NAME_ORDER = new Intl.Collator("en", { numeric: true });
 
 const seatOf = ({ record }: InternalOverview): number => record?.trial?.replica?.seat ?? 0;
 
-/** Combines the runs of one group into its members, in the order of their numbers. */
+/** Combines the runs of one group into its members, in the order of their numbers. `all` may include its deleted runs. */
 export function groupOf(
   name: string,
-  runs: readonly InternalOverview[],
+  all: readonly InternalOverview[],
   valuesOf: (run: RunOverview) => TrialValues = ({ local }) => local?.trial?.values ?? {},
+  id?: string,
 ): RunGroup {
+  const runs = all.filter(({ record }) => !record?.deletion);
   // Up to release 0.5.0, a name could get other values.
   const keyOf = (run: InternalOverview): string =>
     [run.name, ...describeTrial(valuesOf(run)).toLowerCase().split(" ").sort()].join(" ");
@@ -87,17 +98,43 @@ export function groupOf(
     );
   const isActive = runs.some((run) => run.isActive);
   const lead = members.find(({ run }) => isLead(recordIn(run)))?.run;
-  const trial = runs[0]?.record?.trial;
-  const known = { id: trial?.sweepId ?? name, kind: kindOf(trial ?? {}) };
+  const trial = runs.find(isTrialRun)?.record.trial;
+  const known = { id: id ?? trial?.sweepId ?? name, kind: kindOf(trial ?? {}) };
+  const deleted = deletedMembersOf(all, known.id, runs);
   return {
     ...known,
     name,
     members,
     ...(lead && { lead }),
-    cost: totalCostOf(members),
+    cost: totalCostOf(members) + deleted.cost,
     isActive,
+    isStranded: runs.some(({ isStranded }) => isStranded),
+    notStarted: notStartedOf(all, known.id),
+    deleted,
     outdated: [],
   };
+}
+
+/** Returns the states of the members that have no run here: the deleted ones, and those that another machine has not started. */
+export function absentStatesOf({
+  deleted,
+  notStarted,
+}: Pick<RunGroup, "deleted" | "notStarted">): TrialState[] {
+  const state = notStarted.isStopped ? "stopped" : "waiting";
+  return [...deleted.ends.map((kind) => trialStateOf("ended", kind)), ...Array(notStarted.count).fill(state)];
+}
+
+/** Throws `WRONG_STATE` if another machine may still start members, which a deletion would leave behind. */
+export function requireNoneToStart({ name, notStarted }: RunGroup): void {
+  if (!mayStartMore(notStarted)) return;
+  throw new DekuperError(
+    "WRONG_STATE",
+    `Another machine may still start runs of ${name}, so nothing was deleted.`,
+    {
+      details: { run: name },
+      hint: `Stop it first: \`dekuper stop ${name}\`.`,
+    },
+  );
 }
 
 export const isInSameGroup = ({ record: one }: TrialRun, { record: other }: TrialRun): boolean =>
@@ -111,19 +148,27 @@ export const trialsNamed = (
 ): TrialRun[] =>
   runs
     .filter(isTrialRun)
-    .filter(({ record }) => record.trial.sweep === name && belongsToProject(record, origin))
+    .filter(
+      ({ record }) => record.trial.sweep === name && !isRemote(record) && belongsToProject(record, origin),
+    )
     .sort(newestFirst);
 
 /** Returns the newest group of this name in each project. */
 function groupsNamed(runs: readonly InternalOverview[], name: string): RunGroup[] {
   const named = runs.filter(({ sweep }) => sweep === name).filter(isTrialRun);
-  const byProject = Map.groupBy(named.sort(newestFirst), ({ allowance, record: { origin } }) =>
-    [allowance, origin.project ?? origin.startedIn].join("\0"),
+  const projects = new Map(
+    named.flatMap(({ record: { trial } }) =>
+      trial.submission ? [[trial.sweepId, trial.submission.project]] : [],
+    ),
+  );
+  const deleted = runs.filter(({ record }) => record?.deletion?.group === name);
+  const byProject = Map.groupBy(named.sort(newestFirst), ({ allowance, record: { origin, trial } }) =>
+    [allowance, origin.project ?? origin.startedIn ?? projects.get(trial.sweepId)].join("\0"),
   );
   return [...byProject.values()].map((trials) => {
     const isMember = (run: TrialRun): boolean => isInSameGroup(trials[0] as TrialRun, run);
     const outdated = trials.filter((run) => run.isActive && !isMember(run));
-    return { ...groupOf(name, trials.filter(isMember)), outdated };
+    return { ...groupOf(name, [...trials.filter(isMember), ...deleted]), outdated };
   });
 }
 

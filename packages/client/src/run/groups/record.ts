@@ -9,6 +9,7 @@
 import type { Hex } from "viem";
 import { type MergePatch, patchBetween, withPatch } from "../../base/merge-patch.ts";
 import type { AnsweredExposure } from "../../model/exposure.ts";
+import type { GroupSubmission } from "../../model/group-submission.ts";
 import { decodeRecord, encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import type { Amount, Origin, RunRecord, Trial } from "../record.ts";
 
@@ -23,6 +24,8 @@ export interface MemberEntry {
   readonly submittedAt?: number | undefined;
   /** True if the group's last submission did not have its values. */
   readonly isDropped?: boolean | undefined;
+  /** Selects the flag that stops the run: see `stop-flags.ts`. Default: 0. */
+  readonly stops?: number | undefined;
   /** The run's first record is this template with `patch`. Both are deleted once all members are closed. */
   readonly template?: number | undefined;
   readonly patch?: MergePatch | undefined;
@@ -36,6 +39,8 @@ export interface GroupRecord {
   readonly origin: Origin;
   /** The time of the last submission, in Unix milliseconds. */
   readonly submittedAt: number;
+  /** What the members' notes tell other machines about that submission. */
+  readonly submission?: GroupSubmission | undefined;
   /** How many members may run at once. */
   readonly maxParallel?: number | undefined;
   /** The sum of the members' budgets at their admission. Missing if one has none. */
@@ -59,6 +64,7 @@ export const GROUP_RECORD_FORMAT: RecordFormat<GroupRecord> = {
     name: "string",
     origin: "object",
     submittedAt: "number",
+    submission: "object?",
     maxParallel: "number?",
     budget: "string?",
     deadline: "number?",
@@ -84,13 +90,14 @@ export const isOpenGroup = ({ templates }: GroupRecord): boolean => templates.le
 /** Adds new runs. Those with the same setup, which is most of a task's text, share a template. */
 export function withNewMembers(group: GroupRecord, records: readonly RunRecord[]): GroupRecord {
   const templates = [...group.templates];
+  const stops = group.submission?.stops;
   const places = new Map<string | undefined, number>();
   const added = records.map((record): MemberEntry => {
     const setup = record.task?.spec.setup;
     const template = places.get(setup) ?? templates.push(record) - 1;
     places.set(setup, template);
     const { id: _, ...patch } = patchBetween(templates[template] as RunRecord, record);
-    return { id: record.id, template, patch };
+    return { id: record.id, template, patch, ...(stops && { stops }) };
   });
   return { ...group, templates, members: [...group.members, ...added] };
 }

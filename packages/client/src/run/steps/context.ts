@@ -12,6 +12,7 @@ import type { Account, AccountSigner } from "../account.ts";
 import { consentToOffer, consentToVolumes } from "../consent/at-order.ts";
 import type { ConsentCallback } from "../consent/consent.ts";
 import type { SupervisorEvent } from "../events.ts";
+import { adoptGroupStop } from "../groups/stop-flags.ts";
 import type { HealthReporter } from "../health/health-reporter.ts";
 import { hasNextJob } from "../machines/held-machines.ts";
 import { requireSoleSupervisor } from "../managed/catch-up.ts";
@@ -82,6 +83,8 @@ export function orderOptionsFor(
     const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
     if (lease !== undefined && isOwn) {
       await guard?.();
+      // A preparation can take minutes. A stop that this records is refused below.
+      if (kind !== "rerun") await adoptGroupStop(context.account, planned);
       if (!context.isInGang) await requireBilledLead(context.account, planned, signal);
       await consentToVolumes(
         context,

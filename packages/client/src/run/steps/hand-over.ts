@@ -8,7 +8,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import { type HeldMachine, heldMachinesOf } from "../machines/held-machines.ts";
 import { releaseSharedGpu } from "../machines/shared-gpu.ts";
 import { findNextJob, isHoldingMachine } from "../machines/succession.ts";
-import { requireStage, stopRequestOf } from "../record.ts";
+import { isRemote, requireStage, runOf, stopRequestOf } from "../record.ts";
 import { orderOptionsFor, type StepContext } from "./context.ts";
 
 /** Offers the machine of a run that has ended to the waiting runs, and releases it if none takes it. */
@@ -36,7 +36,9 @@ async function hasNextJob({ account, record }: StepContext): Promise<boolean> {
 
 /** Tells whether a run's lease now belongs to another job, and so must not be stopped. */
 export async function hasPassedMachineOn({ account, record }: StepContext): Promise<boolean> {
-  if (!isHoldingMachine(record)) return record.run?.handOver?.isTaken === true;
+  if (isRemote(record)) await account.refreshRemote(record);
+  const { handOver } = runOf(isRemote(record) ? await account.load(record.id) : record) ?? {};
+  if (!isHoldingMachine(record)) return handOver?.isTaken === true;
   return (await findNextJob(account.host.store, record)) !== undefined;
 }
 

@@ -153,13 +153,15 @@ describe("a group's record", () => {
   });
 });
 
+const NO_FACTS = { dropped: new Set<never>(), unsupervised: new Set<never>() };
+
 describe("a large sweep", () => {
   it("is listed as one row, and only its first open member is read", async (t) => {
     const { account, end } = await aSweep(t, 100);
     await end(1);
     await end(2, "failed");
     const heads = await readHeads(account.host.store, false);
-    assert.partialDeepStrictEqual(summarizeGroups(heads, [], new Set(), 5), [
+    assert.partialDeepStrictEqual(summarizeGroups(heads, [], NO_FACTS, 5), [
       { name: "fit", size: 100, waiting: 98, running: 0, succeeded: 1, failed: 1, isActive: true },
     ]);
     const ordered = [{ key, consumer: key.account.address, tasks: [] }];
@@ -167,6 +169,34 @@ describe("a large sweep", () => {
     assert.deepEqual(
       selected.heads.map(({ name }) => name),
       ["fit-3"],
+    );
+  });
+
+  it("keeps a deleted trial's outcome, counts the results that cannot be stored, and says when nothing will start", () => {
+    const ended = (kind: "failed" | "succeeded") => ({ end: { kind, words: "", at: 1 }, isClosed: true });
+    const deletion = { runId: idOf(1), at: 2, groupId: "sweep", leases: [] };
+    const error = {
+      code: "DISK_FULL",
+      message: "The disk is full.",
+      hint: "",
+      details: {},
+      retryable: true,
+    } as const;
+    const condition = {
+      type: "delivery",
+      since: 1,
+      code: error.code,
+      message: error.message,
+      remedy: "",
+    } as const;
+    const heads = [
+      aTrial(1, { ...ended("failed"), trial: undefined, deletion }),
+      aTrial(2, { ...ended("succeeded"), retries: { deliver: { tries: 1, error, condition } } }),
+      aTrial(3),
+    ].map(headOf);
+    assert.partialDeepStrictEqual(
+      summarizeGroups(heads, [], { ...NO_FACTS, unsupervised: new Set([idOf(3)]) }, 5),
+      [{ size: 3, failed: 1, succeeded: 1, waiting: 1, unstored: 1, isStranded: true }],
     );
   });
 
@@ -192,7 +222,7 @@ describe("a large sweep", () => {
         run: { ...aRun(), ...(number > 1 && { rerun: { taskId, at, extendedSeconds: 0, job: number } }) },
       });
     const heads = [job(3, "other", 30), job(2, "fit", 10), job(1, "fit", 0)].map(headOf);
-    assert.partialDeepStrictEqual(summarizeGroups(heads, [mined], new Set(), 200), [
+    assert.partialDeepStrictEqual(summarizeGroups(heads, [mined], NO_FACTS, 200), [
       { name: "other", cost: 70n },
       { name: "fit", cost: 30n, endedAt: 30 },
     ]);

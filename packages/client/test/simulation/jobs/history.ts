@@ -45,6 +45,8 @@ class JobHistory {
   readonly #providers: SmallProvider[];
   readonly #trust: Trust;
   readonly #terminal: Terminal;
+  /** A machine that has only the key. */
+  readonly #otherTerminal: Terminal;
   /** The names of the jobs that the user has tried to stop. */
   readonly #stopped = new Set<string>();
   #count = 0;
@@ -63,6 +65,7 @@ class JobHistory {
     };
     this.#trust = new Trust(around, providers, machine);
     this.#terminal = new Terminal({ ...around, machine, providers, trust: this.#trust });
+    this.#otherTerminal = new Terminal({ ...around, machine: new Machine(), providers, trust: this.#trust });
   }
 
   async play(): Promise<void> {
@@ -79,6 +82,8 @@ class JobHistory {
       for (let left = random.between(2, 6); left > 0; left--) {
         await clock.delay(random.between(0, random.pick([5_000, 30_000, 90_000])));
         this.#happen(random.weighted(JOB_EVENTS));
+        if (random.chance(0.3))
+          void this.#otherTerminal.spawn("lists elsewhere", (dekuper) => dekuper.list());
         if (this.#terminal.programs.size === 0) void this.#followAll();
       }
       await clock.delay(30_000);
@@ -176,6 +181,19 @@ class JobHistory {
     const open = [...this.#chain.leases.values()].find((lease) => this.#chain.isPaid(lease));
     if (open !== undefined) world.fail("no lease idles", `Lease ${open.taskId} outlives all jobs.`);
     await this.#terminal.spawn("lists the jobs", (dekuper) => this.#check(dekuper));
+    await this.#otherTerminal.spawn("lists the jobs elsewhere", (dekuper) => this.#checkElsewhere(dekuper));
+  }
+
+  /** A job that has moved is listed once for each of its orders. */
+  async #checkElsewhere(dekuper: Dekuper): Promise<void> {
+    const listed = await dekuper.list();
+    const paid = [...this.#chain.leases.values()].reduce((sum, lease) => sum + costOfLease(lease), 0n);
+    const shown = listed.reduce((sum, { cost }) => sum + cost, 0n);
+    if (shown !== paid)
+      this.#world.fail("the jobs' costs add up", `Elsewhere ${shown}, and ${paid} was paid.`);
+    for (const { name } of this.#records().filter(({ name }) => this.#books.hasStarted(name)))
+      if (!listed.some((run) => run.name === name))
+        this.#world.fail("no job is lost or mixed", `Another machine does not list ${name}.`);
   }
 
   async #check(dekuper: Dekuper): Promise<void> {
