@@ -18,6 +18,7 @@ import { errorOf, type StoredError, storedError } from "../model/stored-error.ts
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { diskFullWarning, stopWithoutRecording } from "./full-disk.ts";
+import { adoptGroupStop } from "./groups/stop-flags.ts";
 import { HealthReporter } from "./health/health-reporter.ts";
 import { withStepCondition } from "./health/run-conditions.ts";
 import type { Delivery, ReleaseLock } from "./host.ts";
@@ -61,6 +62,8 @@ const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
   "drain",
   "extend",
 ];
+
+const ORDERING_STEPS: readonly Step["kind"][] = ["hire", "replace", "move", "drain"];
 
 export interface SupervisorOptions extends ConfirmCallbacks {
   /** True if this program has submitted the run. */
@@ -347,6 +350,9 @@ export class Supervisor {
       await this.#act(step, context, record.retries[key] === undefined);
       this.#searches.end(key);
       if (LEASE_CHANGING_STEPS.includes(step.kind)) await announceMembers(this.#account, record, signal);
+      // The machine that stops a group may have looked for its runs just before this one started. It can still stop it later.
+      if (step.kind === "settle" || ORDERING_STEPS.includes(step.kind))
+        await adoptGroupStop(this.#account, record).catch(() => false);
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
@@ -419,6 +425,7 @@ export class Supervisor {
     const isTakenOver = record.controller?.goneAt !== undefined;
     if (isTakenOver && LEASE_CHANGING_STEPS.includes(step.kind) && (await adoptStop(this.#account, record)))
       return;
+    if (ORDERING_STEPS.includes(step.kind) && (await adoptGroupStop(this.#account, record))) return;
     switch (step.kind) {
       case "hire": {
         if (isLead(record)) return launchGroup(context);
