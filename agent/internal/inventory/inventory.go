@@ -42,6 +42,8 @@ type Package struct {
 	Manager string `json:"manager"`           // pip, conda or apt
 	IsAdded bool   `json:"isAdded,omitempty"` // It did not come with the image.
 	URL     string `json:"url,omitempty"`     // Set if it came from no index.
+	Commit  string `json:"commit,omitempty"`  // Set if URL is a folder that the run has cloned.
+	Digest  string `json:"digest,omitempty"`  // Set if the run has installed it from an index.
 }
 
 // Python describes an interpreter. The zero value stands for none.
@@ -114,6 +116,13 @@ func pythonPackages(path []string, since time.Time) (packages []Package) {
 				found.Manager = "apt"
 			} else {
 				found.URL = originOf(read(filepath.Join(metadata, "direct_url.json")))
+			}
+			if found.IsAdded && found.Manager == "pip" {
+				if found.URL == "" {
+					found.Digest = digestOf(read(filepath.Join(metadata, "RECORD")))
+				} else {
+					found.Commit = clonedCommit(found.URL, since)
+				}
 			}
 			packages = append(packages, found)
 		}

@@ -1,10 +1,13 @@
 package inventory
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -97,5 +100,32 @@ func TestProbeReadsARealPython(t *testing.T) {
 	found := Take(ParseProbe(string(output)), time.Now())
 	if found.Python[:2] != "3." || !slices.Contains(found.Packages, Package{Name: "mine", Version: "1.0", Manager: "pip"}) {
 		t.Errorf("got %+v", found)
+	}
+}
+
+func TestTakeIdentifiesWheelsAndTheClonesThatTheRunHasMade(t *testing.T) {
+	root := t.TempDir()
+	first, second := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	cloned := "0 " + first + " A <a@example.org> 1 +0000\tclone: from https://example.org/kit\n"
+	editable := func(folder string) string {
+		return `{"url": "file://` + root + folder + `", "dir_info": {"editable": true}}`
+	}
+	write(t, root, map[string]string{"old/.git/HEAD": "ref", "old/.git/logs/HEAD": cloned})
+	since := writeAfter(t, root, map[string]string{
+		"src/kit/.git/HEAD":                     second,
+		"src/kit/.git/logs/HEAD":                cloned + first + " " + second + " A <a@example.org> 2 +0000\tcheckout: moving\n",
+		"input/.git/HEAD":                       "ref",
+		"env/kit-1.dist-info/direct_url.json":   editable("/src/kit/python"),
+		"env/old-1.dist-info/direct_url.json":   editable("/old"),
+		"env/study-1.dist-info/direct_url.json": editable("/input"),
+		"env/wheel-1.dist-info/RECORD":          "../../bin/w.py,sha256=C,1\r\nw.py,sha256=B,1\r\nw.pyc,,\r\nwheel-1.dist-info/METADATA,sha256=A,1\r\n",
+	})
+	var got []string
+	for _, one := range pythonPackages([]string{filepath.Join(root, "env")}, since) {
+		got = append(got, one.Commit+one.Digest)
+	}
+	sum := sha256.Sum256([]byte("sha256=A\nsha256=B"))
+	if want := []string{second, "", "", hex.EncodeToString(sum[:8])}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

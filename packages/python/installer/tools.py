@@ -95,8 +95,9 @@ def pip_environment_overrides() -> dict[str, str]:
     if index.scheme.startswith("http") and not os.environ.get("PIP_INDEX_URL"):
         variables["PIP_INDEX_URL"] = index.geturl()
         variables["PIP_TRUSTED_HOST"] = index.netloc.rpartition("@")[2] if index.scheme == "http" else ""
-    if os.environ.get("PIP_CONSTRAINT") == "/etc/pip/constraint.txt":
-        variables["PIP_CONSTRAINT"] = ""
+    constraints = os.environ.get("PIP_CONSTRAINT", "").split()
+    if "/etc/pip/constraint.txt" in constraints:
+        variables["PIP_CONSTRAINT"] = " ".join(path for path in constraints if path != "/etc/pip/constraint.txt")
     return variables
 
 

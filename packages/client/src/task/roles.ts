@@ -14,9 +14,11 @@ import {
 import type { Hex } from "viem";
 import { copyTargetOf } from "./client-settings.ts";
 
+/** The complete task of a replica, without a budget. It notes that of the whole task for the run's record. */
+export type ReplicaFile = TaskFile & { readonly groupBudget?: TaskFile["budget"] | undefined };
+
 export interface Replica {
-  /** The complete task, without a budget. */
-  readonly file: TaskFile;
+  readonly file: ReplicaFile;
   readonly seat: number;
   /** The seat's name, such as `trainer` or `rollout-0`. */
   readonly name: string;
@@ -45,7 +47,8 @@ export function replicasOf(file: TaskFile, groupId: Hex): readonly Replica[] {
   return replicas.map((replica) => {
     const prefix = file.name.slice(0, MAX_NAME_LENGTH - replica.name.length - 1).replace(/-+$/, "");
     const name = `${prefix}-${replica.name}`;
-    return { ...replica, file: { ...replica.file, name, seatFiles, topLevelInputs: file.inputs } };
+    const whole = { seatFiles, topLevelInputs: file.inputs, groupBudget: file.budget };
+    return { ...replica, file: { ...replica.file, name, ...whole } };
   });
 }
 

@@ -33,8 +33,10 @@ export const listedFileSchema = z.object({
   rank: natural.optional(),
   /** Set if the archive holds the file. */
   sha256: z.string().optional(),
-  /** Otherwise, where it was on the machine that uploaded it. */
+  /** Otherwise, where it was on the machine that uploaded it. A result folder's archive does not say. */
   source: z.string().optional(),
+  /** Set if a result folder's archive may hold it too. */
+  isShareable: z.literal(true).optional(),
 });
 export type ListedFile = z.output<typeof listedFileSchema>;
 
@@ -85,6 +87,7 @@ export const runFileSchema = z.object({
           role: line,
           seat: natural,
           replicas: natural.optional(),
+          budget: taskFileSchema.shape.budget,
         })
         .optional(),
     })

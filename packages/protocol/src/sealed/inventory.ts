@@ -21,6 +21,16 @@ const packageSchema = z.object({
     .string()
     .regex(/^[a-z+]{1,16}:\/\/[!-~]{1,512}$/)
     .optional(),
+  /** Set if `url` is a folder that the run has cloned. */
+  commit: z
+    .string()
+    .regex(/^[0-9a-f]{40,64}$/)
+    .optional(),
+  /** Of the code that the run has installed from an index. It tells the package from a namesake in another index. */
+  digest: z
+    .string()
+    .regex(/^[0-9a-f]{16}$/)
+    .optional(),
 });
 export type InstalledPackage = z.output<typeof packageSchema>;
 

@@ -3,7 +3,10 @@
  *
  * An archive is a ZIP file. It has `inputs.jsonl`, which lists every uploaded file, `files/` with those that `kept-files.ts`
  * chooses, and `changes.diff`. Its name is a digest of all that, so runs with the same files share one. A file that holds a
- * secret is only listed. An archive may come from a colleague, so its reader trusts nothing in it.
+ * secret is only listed.
+ *
+ * The state folder has the whole archive, for its owner's repeats. A result folder gets one that holds only the files which
+ * `shareable.ts` allows. An archive may come from a colleague, so its reader trusts nothing in it.
  */
 
 import { hash } from "node:crypto";
@@ -12,6 +15,7 @@ import { stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { holdsKey, isKeyPath, mayHoldKey } from "@dekuper/project/secrets";
 import { DekuperError, type FolderMetadata, type SourceFile, type SourceFolder } from "@dekuper/protocol";
+import { isWithin } from "@dekuper/protocol/host";
 import { type ListedFile, listedFileSchema, listingHeadSchema } from "@dekuper/protocol/node";
 import type { LocalFile } from "../../data/receipt/compare.ts";
 import { zipEntries } from "../../data/receipt/zip.ts";
@@ -21,8 +25,10 @@ import { secretValuesOf } from "../../task/preview.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { fileInCheckout, readDiff } from "../inputs/git-state.ts";
 import { replaceFile } from "../record-file.ts";
+import { realFolder } from "../repository.ts";
 import { sourceFileFromDisk } from "../source-file.ts";
 import { chooseKeptFiles, MAX_KEPT_BYTES } from "./kept-files.ts";
+import { findShareable } from "./shareable.ts";
 
 const LISTING_PATH = "inputs.jsonl";
 export const DIFF_PATH = "changes.diff";
@@ -36,12 +42,15 @@ export interface Archive extends Omit<SourceFolder, "files"> {
   read(file: ListedFile): Promise<Uint8Array>;
 }
 
+/** A file that a repeat has restored no longer lies in its project, so it carries the verdict of its archive. */
+export type ArchivedFile = SourceFile & Pick<ListedFile, "isShareable">;
+
 export const archivePath = (state: string, name: string): string => join(state, "sources", `${name}.zip`);
 
 /** Stores the archive of a task's uploads in a market's state folder, unless it is there. Returns its name. */
 export async function keepArchive(state: string, task: PreparedTask): Promise<string | undefined> {
   if (task.inputs === undefined) return undefined;
-  const { git, gitRoot = "" } = task.written ?? {};
+  const { git, gitRoot = "", projectRoot } = task.written ?? {};
   const { links = [], folders = [], metadata } = task.inputs.folder;
   const { files } = task.inputs;
   const changed = new Map(git?.changes.map(({ path }) => [fileInCheckout(gitRoot, path), path]));
@@ -52,43 +61,79 @@ export async function keepArchive(state: string, task: PreparedTask): Promise<st
     const bytes = Buffer.from(read.buffer, read.byteOffset, read.length);
     if (!holdsSecret(file, bytes, secrets)) kept.set(file, bytes);
   }
+  // `tune` stages its rows in the state folder, which may lie inside the project.
+  const realState = realFolder(state);
+  const paths = [...kept.keys()].flatMap(({ onDisk }) =>
+    onDisk && !isWithin(onDisk, realState) ? onDisk : [],
+  );
+  const shareable = projectRoot === undefined ? undefined : await findShareable(projectRoot, paths);
+  const isShareable = (file: ArchivedFile): boolean =>
+    file.isShareable ?? shareable?.has(file.onDisk ?? "") ?? false;
   const lines = files.map((file): ListedFile => {
     const [{ path, size, mode, mtime, rank, onDisk }, bytes] = [file, kept.get(file)];
     return {
-      path,
-      size,
-      mode,
-      mtime,
-      rank,
+      ...{ path, size, mode, mtime, rank },
       ...(bytes ? { sha256: hash("sha256", bytes) } : { source: onDisk }),
+      ...(bytes && isShareable(file) && { isShareable: true }),
     };
   });
-  const listing = Buffer.concat(
-    [{ version: 1, links, folders, metadata }, ...lines].map((line) =>
-      Buffer.from(`${JSON.stringify(line)}\n`),
-    ),
-  );
+  const listing = listingOf({ links, folders, metadata }, lines);
   const name = hash("sha256", `${hash("sha256", listing)} ${git?.commit}`).slice(0, 32);
   if (existsSync(archivePath(state, name))) return name;
 
-  const edited = [...kept.keys()].flatMap(({ onDisk = "" }) => changed.get(onDisk) ?? []);
+  const edited = [...kept.keys()].filter(isShareable).flatMap(({ onDisk = "" }) => changed.get(onDisk) ?? []);
   const diff = git ? await readDiff(gitRoot, git.commit, edited) : "";
   // The committed version of a file may hold a key that the user has since removed.
   const shown = secretHiderOf(task)(replaceValues(diff, secretsIn(diff), () => "<secret>"));
+  const isShown = shown !== "" && shown.length <= MAX_DIFF_BYTES / 4;
+  replaceFile(archivePath(state, name), await zipOf(listing, isShown ? Buffer.from(shown) : undefined, kept));
+  return name;
+}
+
+/** Returns the archive for a result folder, and the uncommitted changes of the files that it holds. */
+export async function shareableArchiveOf(
+  path: string,
+): Promise<{ readonly bytes: Uint8Array; readonly diff: Uint8Array | undefined }> {
+  const archive = await openArchive(path);
+  const held = new Map<ListedFile, Uint8Array>();
+  for (const file of archive.files) if (file.isShareable) held.set(file, await archive.read(file));
+  const lines = archive.files.map(({ source: _, sha256, ...file }) => ({
+    ...file,
+    ...(file.isShareable && { sha256 }),
+  }));
+  // An archive of release 0.7.0 marks no file, and its diff may show any.
+  const entry = held.size > 0 ? (await entriesOf(path)).get(DIFF_PATH) : undefined;
+  const diff = await entry?.read(0, Math.min(entry.size, MAX_DIFF_BYTES));
+  return { bytes: await zipOf(listingOf(archive, lines), diff, held), diff };
+}
+
+const listingOf = (
+  { links, folders, metadata }: Omit<SourceFolder, "files">,
+  files: readonly ListedFile[],
+): Buffer =>
+  Buffer.concat(
+    [{ version: 1, links, folders, metadata }, ...files].map((line) =>
+      Buffer.from(`${JSON.stringify(line)}\n`),
+    ),
+  );
+
+async function zipOf(
+  listing: Uint8Array,
+  diff: Uint8Array | undefined,
+  files: ReadonlyMap<Pick<SourceFile, "path" | "mode" | "mtime">, Uint8Array>,
+): Promise<Uint8Array> {
   const { Uint8ArrayReader, Uint8ArrayWriter, ZipWriter } = await import(
     "@zip.js/zip.js/lib/zip-core-native.js"
   );
   const zip = new ZipWriter(new Uint8ArrayWriter(), { useWebWorkers: false });
   await zip.add(LISTING_PATH, new Uint8ArrayReader(listing));
-  if (shown !== "" && shown.length <= MAX_DIFF_BYTES / 4)
-    await zip.add(DIFF_PATH, new Uint8ArrayReader(Buffer.from(shown)));
-  for (const [{ path, mode, mtime }, bytes] of kept)
+  if (diff !== undefined) await zip.add(DIFF_PATH, new Uint8ArrayReader(diff));
+  for (const [{ path, mode, mtime }, bytes] of files)
     await zip.add(FILES_PREFIX + path, new Uint8ArrayReader(bytes), {
       executable: (mode & 0o100) !== 0,
       lastModDate: new Date(mtime),
     });
-  replaceFile(archivePath(state, name), await zip.close());
-  return name;
+  return zip.close();
 }
 
 function holdsSecret({ path, size }: SourceFile, bytes: Buffer, secrets: readonly string[]): boolean {
@@ -103,12 +148,6 @@ function holdsSecret({ path, size }: SourceFile, bytes: Buffer, secrets: readonl
 async function entriesOf(path: string): Promise<Map<string, LocalFile>> {
   const entries = await zipEntries(sourceFileFromDisk(path, basename(path), await stat(path)));
   return new Map(entries.flatMap((one) => ("read" in one ? [[one.path, one]] : [])));
-}
-
-/** Returns the uncommitted changes of the files in an archive, if there were any. */
-export async function readArchivedDiff(path: string): Promise<Uint8Array | undefined> {
-  const diff = (await entriesOf(path)).get(DIFF_PATH);
-  return diff?.read(0, Math.min(diff.size, MAX_DIFF_BYTES));
 }
 
 /** Throws `PATH_INVALID` for an archive that is damaged, or larger than any that Dekuper writes. */

@@ -1,13 +1,13 @@
 /** Writes `record/` into a result folder, and reads that of a colleague, which is as untrusted as a cloned task file. */
 
-import { constants, existsSync } from "node:fs";
-import { copyFile, link, mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { link, mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { RUN_FILE_VERSION, runFileSchema } from "@dekuper/protocol/node";
 import { RECORD_PREFIX } from "../../data/sink.ts";
 import type { RepeatableRun } from "../../model/provenance.ts";
-import { archivePath, DIFF_PATH, readArchivedDiff } from "./archive.ts";
+import { archivePath, DIFF_PATH, shareableArchiveOf } from "./archive.ts";
 
 const MAX_RECORD_BYTES = 8 * 2 ** 20;
 
@@ -25,7 +25,7 @@ let latest: { readonly source: string; readonly copy: Promise<Copy> } | undefine
 
 const writtenAtOf = async (path: string): Promise<bigint> => (await stat(path, { bigint: true })).mtimeNs;
 
-async function copyArchive(source: string, path: string, hasDiff: boolean): Promise<Copy> {
+async function copyArchive(source: string, path: string): Promise<Copy> {
   const earlier = latest?.source === source ? await latest.copy.catch(() => undefined) : undefined;
   // That copy may be gone or on another disk, or a resumed run may have replaced it.
   const linkedAt =
@@ -36,9 +36,24 @@ async function copyArchive(source: string, path: string, hasDiff: boolean): Prom
     ));
   if (earlier && linkedAt === earlier.writtenAt) return { ...earlier, path };
   await rm(path, { force: true });
-  await copyFile(source, path, constants.COPYFILE_FICLONE);
-  const diff = hasDiff ? await readArchivedDiff(source) : undefined;
+  const { bytes, diff } = await shareableArchiveOf(source);
+  await writeFile(path, bytes, { mode: 0o600 });
   return { path, writtenAt: await writtenAtOf(path), diff };
+}
+
+/** Makes the variables from ignored env files look like secrets, which whoever repeats the run must supply. */
+function withoutPrivateValues(run: RepeatableRun): RepeatableRun {
+  const { task, env } = run;
+  const names = task?.privateVariables?.filter((name) => env[name]) ?? [];
+  if (task === undefined || names.length === 0) return run;
+  const items = (task.file.env as string[]).map(
+    (item) => names.find((name) => item.startsWith(`${name}=`)) ?? item,
+  );
+  return {
+    ...run,
+    env: { ...env, ...Object.fromEntries(names.map((name) => [name, null])) },
+    task: { ...task, file: { ...task.file, env: items } },
+  };
 }
 
 /** `state` is the market's state folder. */
@@ -49,13 +64,13 @@ export async function writeRecordFiles(state: string, folder: string, run: Repea
   await Promise.all([copy, diffPath].map((path) => rm(path, { force: true })));
   const source = run.task?.archive && archivePath(state, run.task.archive);
   if (source && existsSync(source)) {
-    latest = { source, copy: copyArchive(source, copy, Boolean(run.git?.changeCount)) };
+    latest = { source, copy: copyArchive(source, copy) };
     const { diff } = await latest.copy;
     if (diff !== undefined) await writeFile(diffPath, diff, { mode: 0o600 });
   }
   await writeFile(
     recordPathIn(folder),
-    `${JSON.stringify({ version: RUN_FILE_VERSION, ...run }, undefined, 2)}\n`,
+    `${JSON.stringify({ version: RUN_FILE_VERSION, ...withoutPrivateValues(run) }, undefined, 2)}\n`,
     {
       mode: 0o600,
     },

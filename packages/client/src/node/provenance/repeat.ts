@@ -17,16 +17,18 @@ import {
   parseImage,
   type TaskFile,
   type TaskWarning,
+  TOKEN_DECIMALS,
 } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import { formatUnits, type Hex } from "viem";
 import { escapeControls } from "../../model/access.ts";
 import type { Provenance } from "../../model/provenance.ts";
+import { chosenBudgetOf } from "../../run/budget.ts";
 import type { RunOverview } from "../../run/overview.ts";
 import { machineFactsOf } from "../../run/provenance/describe.ts";
 import { mapTexts, NOT_RESTORED, SECRET_PLACEHOLDER } from "../../run/provenance/written-task.ts";
 import { shortIdOf } from "../../run/submission.ts";
 import { imageNameOf } from "../../task/task.ts";
-import { pinsOf } from "../../task/version-pins.ts";
+import { pinsOf, unpinnedClonesOf } from "../../task/version-pins.ts";
 import type { TypedAccess } from "../access/request.ts";
 import { openArchive } from "./archive.ts";
 import { findSources, notRepeatableError, type RepeatSource, type SourceSearch } from "./find-sources.ts";
@@ -103,7 +105,11 @@ export async function prepareRepeat(
   const kept = cleanup.move();
   return {
     path,
-    file: { ...(files.get(undefined) ?? fileWithRoles(roles, files)), name, restorations },
+    file: {
+      ...(files.get(undefined) ?? fileWithRoles(roles, files, groupBudgetOf(ordered))),
+      name,
+      restorations,
+    },
     typed: record ? grantsOf(record.task?.written?.typed ?? {}, [...files.values()]) : {},
     derivedFrom: record?.id,
     original: run,
@@ -151,6 +157,7 @@ async function restore(
     imageCuda: run.task.imageCuda,
     downloads: run.downloads,
     origin: {
+      privateVariables: run.task.privateVariables,
       git: warnings.length === 0 ? run.git : undefined,
       commits: run.downloads?.flatMap(({ from, to }) => (to === undefined ? from : [])),
     },
@@ -241,6 +248,9 @@ function limitsOf(run: RepeatSource["run"], { rebuild }: RepeatOptions): TaskWar
       setup &&
       !packages &&
       "The run has reported no versions of its packages, so the repeat would install the newest.",
+    ...(rebuild ? [] : unpinnedClonesOf(packages ?? [], `${run.setup}\n${run.command}`)).map(
+      (name) => `The run has reported no commit of ${name}, so the repeat would install today's.`,
+    ),
     ...["conda", "apt"].map((manager) => {
       const { length } = addedBy(manager);
       return (
@@ -262,12 +272,23 @@ function limitsOf(run: RepeatSource["run"], { rebuild }: RepeatOptions): TaskWar
   ];
 }
 
+/** The records of release 0.7.0 have only each replica's share. */
+function groupBudgetOf(replicas: readonly RepeatSource[]): TaskFile["budget"] {
+  const shares = replicas.flatMap(({ record }) => (record && chosenBudgetOf(record)) ?? []);
+  const total = shares.reduce((sum, share) => sum + share, 0n);
+  return (
+    replicas[0]?.run.task.replica?.budget ??
+    (shares.length === replicas.length ? formatUnits(total, TOKEN_DECIMALS) : undefined)
+  );
+}
+
 /** Each role gets all of its fields, and as many replicas as it had seats. */
 function fileWithRoles(
   roles: ReadonlyMap<string | undefined, RepeatSource>,
   files: ReadonlyMap<string | undefined, TaskFile>,
+  budget: TaskFile["budget"],
 ): TaskFile {
-  const entries = [...files].map(([role, { name, budget, providers, translated, ...fields }]) => [
+  const entries = [...files].map(([role, { name, budget: _, providers, translated, ...fields }]) => [
     role,
     { ...fields, replicas: roles.get(role)?.run.task.replica?.replicas },
   ]);
@@ -276,6 +297,7 @@ function fileWithRoles(
     name,
     resources: { duration: resources.duration },
     roles: Object.fromEntries(entries),
+    ...(budget !== undefined && { budget }),
     ...(translated && { translated }),
   };
 }

@@ -14,7 +14,7 @@ export interface Restoration {
   readonly imageCuda: string | undefined;
   readonly downloads: Provenance["downloads"];
   /** Where the files came from, for the repeat's own record. */
-  readonly origin: Pick<WrittenTask, "git" | "commits">;
+  readonly origin: Pick<WrittenTask, "git" | "commits" | "privateVariables">;
   /** What cannot be restored. */
   readonly warnings: readonly TaskWarning[];
 }

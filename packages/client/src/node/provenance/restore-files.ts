@@ -20,7 +20,7 @@ import { findTokenFiles } from "../../task/inputs/token-files.ts";
 import { readCommittedFile } from "../inputs/git-state.ts";
 import { localPathIn } from "../place-in.ts";
 import { sourceFileFromDisk } from "../source-file.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive, ArchivedFile } from "./archive.ts";
 import { notRestored, type Restoration } from "./restoration.ts";
 
 /** Each file from a commit takes a call to git, and is held in memory. */
@@ -45,11 +45,11 @@ export async function restoreFiles(sources: FileSources): Promise<Pick<Restorati
   await mkdir(staging, { recursive: true, mode: 0o700 });
   let staged = 0;
   // Files are stored under numbers, so that no name in a list decides where one is written.
-  const stage = async (listed: ListedFile, bytes: Uint8Array): Promise<SourceFile | undefined> => {
+  const stage = async (listed: ListedFile, bytes: Uint8Array): Promise<ArchivedFile | undefined> => {
     const path = join(staging, `${staged++}`);
     await writeFile(path, bytes, { mode: 0o600 });
     const file = await fileAt(path, listed);
-    return file && { ...file, isTemporary: true };
+    return file && { ...file, isTemporary: true, isShareable: listed.isShareable };
   };
   const found = new Map<ListedFile, SourceFile | undefined>();
   for (const listed of archive.files) {

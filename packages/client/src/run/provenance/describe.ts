@@ -31,8 +31,8 @@ export function describeUploads({ files, bytes, digest }: NonNullable<Provenance
 export const describeImage = ({ image, imageDigest }: Provenance): string =>
   imageDigest ? `${image}, digest ${shortDigest(imageDigest)}` : image;
 
-export const describePackage = ({ version, url, manager }: InstalledPackage): string =>
-  `${version}${url ? ` from ${url}` : manager === "pip" ? "" : ` (${manager})`}`;
+export const describePackage = ({ version, url, commit, manager }: InstalledPackage): string =>
+  `${version}${url ? ` from ${url}` : manager === "pip" ? "" : ` (${manager})`}${commit ? ` at ${shortDigest(commit)}` : ""}`;
 
 export function describePackageCounts({ python, packages = [] }: Provenance): string | undefined {
   const added = packages.filter(({ isAdded }) => isAdded).length;

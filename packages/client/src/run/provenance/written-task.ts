@@ -3,15 +3,20 @@
 import { hasSecretName, hasUnambiguousSecretName, isSecret } from "@dekuper/project/secrets";
 import {
   findingRuleOf,
+  MAX_RUN_SECONDS,
   needsLinks,
   type RemoteInput,
   type TaskFile,
+  TOKEN_DECIMALS,
   taskFileSchema,
 } from "@dekuper/protocol";
+import { formatUnits } from "viem";
 import type { RepeatableTask, WrittenTask } from "../../model/provenance.ts";
 import { ownVariablesOf, replaceValues } from "../../task/env/inline-secrets.ts";
+import type { ReplicaFile } from "../../task/roles.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { withoutPinningStep } from "../../task/version-pins.ts";
+import { budgetOf } from "../budget.ts";
 import type { RunRecord, StoredTask } from "../record.ts";
 import { isSecretVariable, withTokensMasked } from "../secrets.ts";
 
@@ -74,7 +79,8 @@ export function storedWrittenTaskOf(task: PreparedTask, file = task.written?.fil
     ...((maxSize ?? exclude) && { output: { maxSize, exclude } }),
     ...(translated && { translated: { tool: translated.tool, commandText: "", notes: [] } }),
   };
-  const written = { ...task.written, plainValues: plainValuesOf(task) };
+  const { groupBudget }: ReplicaFile = file;
+  const written = { ...task.written, plainValues: plainValuesOf(task), groupBudget };
   const hide = secretHiderOf({ ...task, written });
   return { ...written, file: mapTexts(stored, hide), plainValues: mapTexts(written.plainValues, hide) };
 }
@@ -88,11 +94,27 @@ export const inputOfDownload = ({ from, to, select, split }: RemoteInput) => ({
   ...(split !== undefined && { split: true }),
 });
 
+/** A run that was extended has needed that time, and its user has agreed to the budget for it. */
+function extendedLimitsOf(record: RunRecord, { resources, budget }: TaskFile): Partial<TaskFile> {
+  const added = record.wishes.reduce(
+    (sum, request) =>
+      sum + (request.kind === "extend" && request.settledAt && !request.refusal ? request.seconds : 0),
+    0,
+  );
+  if (added === 0 || record.task === undefined) return {};
+  const [duration, raised] = [Math.min(record.task.spec.duration + added, MAX_RUN_SECONDS), budgetOf(record)];
+  return {
+    resources: { ...resources, duration: `${duration}s` },
+    ...(budget !== undefined && raised !== undefined && { budget: formatUnits(raised, TOKEN_DECIMALS) }),
+  };
+}
+
 /** Returns undefined if another machine or a browser has launched the run. */
-export function repeatableTaskOf({ task, run, trial }: RunRecord): RepeatableTask | undefined {
+export function repeatableTaskOf(record: RunRecord): RepeatableTask | undefined {
+  const { task, run, trial } = record;
   if (task?.written === undefined) return undefined;
   const { spec, sizing, sources = [], allow = [] } = task;
-  const { file: written, plainValues, layout, archive } = task.written;
+  const { file: written, plainValues, layout, archive, privateVariables, groupBudget } = task.written;
   const { translated, ...file } = written;
   const hide = secretHiderOf(task);
   const secrets = secretNamesOf(task);
@@ -106,6 +128,7 @@ export function repeatableTaskOf({ task, run, trial }: RunRecord): RepeatableTas
   return {
     file: {
       ...file,
+      ...(trial?.replica === undefined && extendedLimitsOf(record, file)),
       env,
       inputs: [...mapTexts(downloads, hide), ...sources],
       ...(spec.network && { network: spec.network }),
@@ -120,11 +143,13 @@ export function repeatableTaskOf({ task, run, trial }: RunRecord): RepeatableTas
     digests: Object.fromEntries(run?.inputs?.files?.digests ?? []),
     layout,
     archive,
+    privateVariables,
     replica: trial?.replica && {
       group: trial.sweep,
       roles: [...new Set(seats.map(({ role }) => role))],
       role,
       seat: trial.replica.seat,
+      budget: groupBudget,
       replicas: trial.replica.name === role ? undefined : seats.filter((seat) => seat.role === role).length,
     },
   };

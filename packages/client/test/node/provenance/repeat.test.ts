@@ -8,7 +8,12 @@ import { toHex } from "viem";
 import { scratchFolder } from "../../../../protocol/test/scratch.ts";
 import { inputDigestsOf } from "../../../src/lease/upload/changed-inputs.ts";
 import { newSpendingKey } from "../../../src/model/keys.ts";
-import { keepArchive } from "../../../src/node/provenance/archive.ts";
+import {
+  archivePath,
+  keepArchive,
+  openArchive,
+  shareableArchiveOf,
+} from "../../../src/node/provenance/archive.ts";
 import { writeRecordFiles } from "../../../src/node/provenance/record-files.ts";
 import { prepareRepeat, type RepeatOptions } from "../../../src/node/provenance/repeat.ts";
 import { resultFiles } from "../../../src/node/result-files.ts";
@@ -45,10 +50,15 @@ function repository(fields: string, files: Record<string, string | Uint8Array> =
 }
 
 /** Does what a launch and a delivery do with a project's task, and returns ways to repeat that run. */
-async function launched(project: Project, shell: Record<string, string> = {}, inventory?: object) {
+async function launched(
+  project: Project,
+  shell: Record<string, string> = {},
+  inventory?: object,
+  outside: string[] = [],
+) {
   const [state, folder] = [scratchFolder(), scratchFolder()];
   const path = join(realpathSync(project.folder), "task.yaml");
-  const access = { typed: { variables: Object.keys(shell) } };
+  const access = { typed: { variables: Object.keys(shell), inputs: outside } };
   const task = await loadTask({ ...settings, path, env: shell, access });
   const archived = {
     ...task,
@@ -93,7 +103,7 @@ async function launched(project: Project, shell: Record<string, string> = {}, in
     return loaded;
   };
   return {
-    ...{ task, record, provenance, folder },
+    ...{ task, record, provenance, folder, state },
     repeat: (options?: RepeatOptions, env?: typeof shell) => repeat(true, options, env),
     repeatElsewhere: (options?: RepeatOptions, env?: typeof shell) => repeat(false, options, env),
     /** Edits the result folder's record. */
@@ -149,6 +159,53 @@ describe("the record of a run", () => {
       [spec.command.at(-1), spec.env.API_KEY, spec.env.EXPERIMENT],
       [`sh fit.sh --token ${TOKEN}`, "rotated-99", "q7x9k2m4p8z1"],
     );
+  });
+
+  it("carries the project's code, and only its owner's machine keeps the rest", async () => {
+    const outside = join(realpathSync(scratchFolder({ "cohort.py": "private" })), "cohort.py");
+    const inputs = `inputs: [., data/patients.csv, conf/local.yaml, notes.py, { from: ${outside}, to: cohort.py }]`;
+    const project = repository(`${inputs}\nenvFile: .env`, {
+      ...{ "labels.csv": "committed", "db.yaml": "", "site.yaml": "" },
+      ".dekuperignore": "notes.py\n",
+    });
+    project.git("update-index", "--skip-worktree", "db.yaml");
+    const names = [
+      "data/patients.csv",
+      "conf/local.yaml",
+      "notes.py",
+      "export.jsonl",
+      "db.yaml",
+      "site.yaml",
+    ];
+    project.write({
+      ...Object.fromEntries(names.map((name) => [name, "private"])),
+      ...{
+        ".gitignore": "data/\n.env\nsite.yaml\n",
+        "conf/.gitignore": "local.*\n",
+        ".env": "WARD=private\n",
+      },
+      ...{ "fit.sh": "echo 2\n", "new.py": "" },
+    });
+    const { task, folder, state, repeat, repeatElsewhere } = await launched(project, {}, undefined, [
+      outside,
+    ]);
+    const heldIn = async (path: string) =>
+      (await openArchive(path)).files.flatMap(({ path, sha256 }) =>
+        sha256 && !/ignore$/.test(path) ? path : [],
+      );
+    const code = ["fit.sh", "labels.csv", "new.py"];
+    deepEqual(await heldIn(join(folder, "record/files.zip")), code);
+    for (const name of ["run.json", "changes.diff"])
+      doesNotMatch(readFileSync(join(folder, "record", name), "utf8"), /\bprivate\b/);
+
+    const copy = scratchFolder(Object.fromEntries([...names, "cohort.py"].map((name) => [name, "private"])));
+    rmSync(project.folder, { recursive: true });
+    const again = await repeat();
+    ok(await isSameWork(task, again));
+    const { bytes } = await shareableArchiveOf(archivePath(state, (await keepArchive(state, again)) ?? ""));
+    deepEqual(await heldIn(join(scratchFolder({ "again.zip": bytes } as never), "again.zip")), code);
+    deepEqual(again.written?.privateVariables, ["WARD"]);
+    await rejects(repeatElsewhere({ files: copy }), /WARD/);
   });
 
   it("differs from another by its settings, files and packages", async () => {
@@ -210,6 +267,22 @@ describe("a repeat", () => {
     equal(again.spec.env._DEKUPER_PINS, "einops==0.8.0\nkit @ git+https://example.org/kit@abc");
     match(gapsOf(again), /volume notes.*\napt would install today's/);
     equal((await repeat({ rebuild: true })).spec.env._DEKUPER_PINS, undefined);
+  });
+
+  it("asks about a package from a clone whose commit is unknown", async () => {
+    const kit = { name: "kit", version: "1", manager: "pip", isAdded: true, url: "file:///input/src/kit" };
+    const project = repository("setup: pip install -e git+https://example.org/kit.git#egg=kit");
+    const gapsWith = async (one: object) =>
+      gapsOf(await (await launched(project, {}, { packages: [one] })).repeat());
+    match(await gapsWith(kit), /no commit of kit/);
+    equal(await gapsWith({ ...kit, commit: "a".repeat(40) }), "");
+  });
+
+  it("has the time and the budget that extensions gave the run", async () => {
+    const { record } = await launched(repository("budget: 1"));
+    const wishes = [{ id: "a", kind: "extend", seconds: 600, budget: "2500000", settledAt: 1 }] as const;
+    const { file } = repeatableRunOf({ ...record, budget: { amount: "1000000" }, wishes })?.task ?? {};
+    deepEqual([file?.resources.duration, file?.budget], ["660s", "2.5"]);
   });
 
   it("takes only its secrets from today's env file", async () => {
