@@ -59,7 +59,7 @@ describe("the record of a run", { concurrency: 2 }, () => {
       "fit.sh": script,
       "lib/a": `committed ${TOKEN}x`,
     });
-    user.write({ "lib/a": "edited", "lib/b": "new" });
+    user.write({ "lib/a": "edited", "lib/b.py": "new" });
     const first = await user.json<{ id: string }>(
       ...["run", "task.yaml", "--env", "RATE=0.25", "--env", "HF_TOKEN", "--to", "first"],
     );
@@ -97,7 +97,7 @@ describe("the record of a run", { concurrency: 2 }, () => {
     });
 
     await t.test("with the same bytes, by its name", async () => {
-      rmSync(user.path("lib/b"));
+      rmSync(user.path("lib/b.py"));
       commit(user, { "fit.sh": "exit 1", "lib/a": "later", "lib/c": "later", "task.yaml": "nonsense" });
       assert.match(await consumer.user.start("repeat", "fit", "--yes").said(1), /HF_TOKEN/);
       await user.run("repeat", "fit", "--to", "second");
@@ -205,14 +205,17 @@ describe("the record of a run", { concurrency: 2 }, () => {
       helper: { replicas: 2, inputs: ["help.sh"], env: { MOOD: "glad" }, command: "sh help.sh" },
     };
     commit(user, {
-      "task.yaml": JSON.stringify({ name: "pair", ...SMALL, roles }),
+      "task.yaml": JSON.stringify({ name: "pair", ...SMALL, budget: 0.9, roles }),
       "train.sh": 'echo "$DEKUPER_MEMBERS $(ls *.sh) $MOOD" > model.txt',
       "help.sh": "sleep 60",
     });
     await user.run("run", "task.yaml", "--to", "first");
     user.write({ "train.sh": "exit 1" });
     assert.match(await user.start("repeat", "first/trainer", "--yes").said(2), /one replica.*pair/);
-    await user.run("repeat", "pair", "--to", "second");
+    const { user: colleague } = await network.consumer();
+    cpSync(user.path("first"), colleague.path("theirs"), { recursive: true });
+    assert.match(await colleague.run("repeat", "theirs", "--dry-run"), /0\.90 dUSD at most/);
+    assert.match(await user.start("repeat", "pair", "--to", "second", "--yes").said(), /0\.90 dUSD at most/);
     assert.equal(user.read("second/trainer/output/model.txt"), "trainer,helper-0,helper-1 train.sh \n");
   });
 });

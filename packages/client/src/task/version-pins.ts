@@ -15,7 +15,7 @@ import type { InstalledPackage, TaskFile, TaskSpec } from "@dekuper/protocol";
 import { PIN_PROGRAM, PINS_VARIABLE } from "./pin-program.ts";
 
 /** A setup may have no room for the program. */
-const PROGRAM_VARIABLE = "_DEKUPER_PIN_PROGRAM";
+const PROGRAM_VARIABLE = "_DEKUPER_REPEAT_PROGRAM";
 const PROGRAM = "dekuper-pin-versions";
 /** Snapshots leave out the installer's folder. */
 const FOLDER = "/tmp/.dekuper-install/pins";

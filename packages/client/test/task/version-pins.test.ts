@@ -67,7 +67,7 @@ function repeat(index: string, packages: InstalledPackage[], setup: string, comm
 const PIP = "python -m pip install --quiet";
 const printValue = (name: string): string => `python -c 'import ${name}; print("${name} is", ${name}.VALUE)'`;
 
-describe("the setup of a repeat", { skip: unless("python") }, () => {
+describe("the setup of a repeat", { skip: unless("pip") }, () => {
   it("installs a pin that a later step replaces, and ends with the run's version", () => {
     const index = scratchFolder();
     const [, had] = ["1", "2", "3"].map((version) => publish(index, "lib", version));

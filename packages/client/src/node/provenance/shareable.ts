@@ -18,7 +18,7 @@ import { rootOf } from "../repository.ts";
 const CODE_NAME =
   /\.(py[ix]?|ipynb|(ba|z)?sh|sbatch|slurm|[ch](c|pp)?|cuh?|rs|go|jl|r|lua|js|ts)$|^(Make|Docker)file$/i;
 const SETTINGS_NAME =
-  /\.(ya?ml|toml|cfg|conf|ini|gin|lock)$|(requirements|constraints).*\.(txt|in)$|config.*\.json$|^\.(python-version|gitkeep)$/i;
+  /\.(ya?ml|toml|cfg|conf|ini|gin|lock)$|(requirements|constraints).*\.(txt|in)$|config.*\.json$|^\.(python-version|gitkeep|\w+ignore)$|^(readme|license)(\.\w+)?$/i;
 
 /** Returns those of the real `paths` that belong to the code of the project at `root`. */
 export async function findShareable(root: string, paths: readonly string[]): Promise<Set<string>> {
