@@ -100,7 +100,8 @@ async function launched(
       access: { typed: found.typed },
     });
     await loaded.inputs?.sealed();
-    return loaded;
+    const archive = await keepArchive(state, loaded);
+    return { ...loaded, written: loaded.written && { ...loaded.written, archive } };
   };
   return {
     ...{ task, record, provenance, folder, state },
@@ -202,7 +203,7 @@ describe("the record of a run", () => {
     rmSync(project.folder, { recursive: true });
     const again = await repeat();
     ok(await isSameWork(task, again));
-    const { bytes } = await shareableArchiveOf(archivePath(state, (await keepArchive(state, again)) ?? ""));
+    const { bytes } = await shareableArchiveOf(archivePath(state, again.written?.archive ?? ""));
     deepEqual(await heldIn(join(scratchFolder({ "again.zip": bytes } as never), "again.zip")), code);
     deepEqual(again.written?.privateVariables, ["WARD"]);
     await rejects(repeatElsewhere({ files: copy }), /WARD/);
