@@ -38,7 +38,8 @@ export {
 export { type DeletedMembers, deletedMembersOf } from "../run/deletion/deleted-members.ts";
 export type { ExtensionProposal } from "../run/extension.ts";
 export { findRunByNameOrId } from "../run/find-run.ts";
-export { type GroupMember, groupOf, isGroup } from "../run/groups/group.ts";
+export { absentStatesOf, type GroupMember, groupOf, isGroup } from "../run/groups/group.ts";
+export { describeNotStarted, mayStartMore, type NotStarted } from "../run/groups/not-started.ts";
 export type { GroupSummary } from "../run/groups/summary.ts";
 export type { PlannedTrial, SweepPlan } from "../run/groups/sweep-plan.ts";
 export { describeWorkAtRisk } from "../run/health/outside-copy.ts";

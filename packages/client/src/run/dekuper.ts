@@ -11,6 +11,7 @@ import { type DeletionTarget, describeLoss, findTargets, type RunFinder } from "
 import { deletedRunError } from "./deletion/tombstone.ts";
 import { findRunByNameOrId } from "./find-run.ts";
 import { isGroup, pickRunOrGroup, type RunGroup, singleRunNeededError } from "./groups/group.ts";
+import { type GroupStopOptions, stopGroup, stopGroupsWith } from "./groups/stop-group.ts";
 import { stopMany } from "./groups/stop-many.ts";
 import type { GroupSummary } from "./groups/summary.ts";
 import { withCurrentTrust } from "./health/current-trust.ts";
@@ -118,7 +119,7 @@ export class Dekuper {
     return Promise.all(runs.map((run) => withCurrentTrust(this.fullAccount, run)));
   }
 
-  /** @internal Sums up each sweep and list that this machine knows, newest first, without reading its finished members. */
+  /** @internal Sums up each sweep and list, newest first, without reading its finished members. */
   async listGroups(): Promise<GroupSummary[]> {
     await this.fullAccount.check();
     return this.fullAccount.listGroups();
@@ -155,7 +156,7 @@ export class Dekuper {
     }
   }
 
-  /** Finds the sweep, job array or task with roles that a name means, if this machine has launched it. Throws `NOT_FOUND`. */
+  /** Finds the sweep, job array or task with roles that a name means. Throws `NOT_FOUND`. */
   async findGroup(name: string): Promise<RunGroup> {
     const found = await this.findRunOrGroup(name);
     if (isGroup(found)) return found;
@@ -220,15 +221,37 @@ export class Dekuper {
     return describeLoss(this.fullAccount, runs);
   }
 
-  /** @internal Returns the runs of the account's own keys, including those that were never ordered. */
-  async listOwn(): Promise<RunOverview[]> {
-    return (await this.fullAccount.list()).filter(({ record }) => !record?.deletion);
+  /** @internal Returns the runs of the account's own keys, including those that were never ordered or are deleted. */
+  listOwn(): Promise<RunOverview[]> {
+    return this.fullAccount.listOwn();
   }
 
   /** @internal Like `list`, but with the deleted runs, so that their costs add up to the account's payments. */
   async listBilled(): Promise<RunOverview[]> {
     await this.fullAccount.check();
     return (await this.fullAccount.listAll()).filter(({ isListed, record }) => isListed || record?.deletion);
+  }
+
+  /**
+   * Stops a sweep or a list, and returns once its billing has ended. Its waiting members never start, whichever machine
+   * supervises them.
+   */
+  async stopGroup(group: string | RunGroup, options: GroupStopOptions = {}): Promise<void> {
+    await this.fullAccount.check();
+    await stopGroup(
+      this.fullAccount,
+      typeof group === "string" ? await this.findGroup(group) : group,
+      options,
+    );
+  }
+
+  /** @internal Like `stopGroup`, but leaves it to `stopRuns` to stop the runs that have started or wait on this machine. */
+  stopGroupsWith<Result>(
+    groups: readonly RunGroup[],
+    stopRuns: (runs: readonly RunOverview[]) => Promise<Result>,
+    signal?: AbortSignal,
+  ): Promise<Result> {
+    return stopGroupsWith(this.fullAccount, groups, stopRuns, signal);
   }
 
   /** @internal Stops `runs` through `stopEach`, but cancels the waiting trials of a large sweep itself, and returns those. */

@@ -11,7 +11,7 @@ import type { Account } from "../account.ts";
 import { runInputIdsOf } from "../consent/provenance.ts";
 import { isResultGone } from "../earlier-run.ts";
 import { deletedRunsCalled } from "../find-run.ts";
-import { isGroup, lastSubmittedAt, type RunGroup } from "../groups/group.ts";
+import { isGroup, lastSubmittedAt, type RunGroup, requireNoneToStart } from "../groups/group.ts";
 import { readNote } from "../note.ts";
 import type { InternalOverview, RunOverview } from "../overview.ts";
 import type { RunRecord } from "../record.ts";
@@ -41,10 +41,11 @@ export async function findTargets(
   // A selection searches the history once for each text.
   const listed = await account.listAll(targets.length > 16 ? undefined : { texts: targets.map(textOf) });
   const byId = new Map(listed.map((run) => [run.id, run]));
-  const runsOf = (found: RunOverview | RunGroup): InternalOverview[] =>
-    isGroup(found)
-      ? listed.filter(({ record }) => record?.trial?.sweepId === found.id)
-      : [byId.get(found.id) ?? found];
+  const runsOf = (found: RunOverview | RunGroup): InternalOverview[] => {
+    if (!isGroup(found)) return [byId.get(found.id) ?? found];
+    requireNoneToStart(found);
+    return listed.filter(({ record }) => record?.trial?.sweepId === found.id);
+  };
   const here = account.host.here?.();
   const runs: InternalOverview[] = [];
   for (const target of targets)
