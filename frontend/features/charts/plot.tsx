@@ -3,6 +3,7 @@ import { useEffect, useEffectEvent, useRef, useSyncExternalStore } from "react";
 import uPlot from "uplot";
 import styles from "./charts.module.css";
 import { colourOf, formatMetricValue, type Series } from "./curve.ts";
+import { yRangeOf } from "./y-range.ts";
 
 export interface PlotProps {
   readonly series: readonly Series[];
@@ -71,7 +72,10 @@ export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
         ...size(),
         legend: { show: false },
         cursor: { y: false },
-        scales: { x: { time: false }, y: { distr: isLog ? 3 : 1 } },
+        scales: {
+          x: { time: false },
+          y: isLog ? { distr: 3 } : { range: (_, min, max) => yRangeOf(min, max) },
+        },
         axes: [
           { ...axis, size: 24, space: 70, grid: { show: false } },
           { ...axis, size: 52 },
