@@ -18,7 +18,7 @@ import torch
 from base_model import BITS, load_as, release_memory, round_like
 from conversation import with_fixed_arguments
 from fidelity import Case, Trial, compare, end_of_turn, read_cases, try_model
-from modelfile import Template, modelfile
+from modelfile import Template, count_same_prompts, modelfile
 from transformers import AutoConfig, AutoModelForCausalLM
 from tuned import (
     BASE,
@@ -97,17 +97,16 @@ def export_merged(cases: list[Case], type_name: str, computed_in: torch.dtype) -
 
 
 def write_modelfile(file: str, cases: list[Case]) -> int:
-    """Returns for how many of the cases Ollama will build the prompt that was trained."""
+    """Returns for how many of the cases Ollama would build the prompt that was trained. It writes only if that is all."""
     own = partial(render, tokenizer)
-    template = Template(own, SYSTEM) if KIND == "chat" else None
-    start = tokenizer.bos_token if tokenizer("a").input_ids[0] == tokenizer.bos_token_id else ""
-    stop = tokenizer.decode(end_of_turn(tokenizer))
-    (EXPORT / "Modelfile").write_text(modelfile(file, template, SYSTEM, start, stop), encoding="utf-8")
-    if template is None:
-        return len(cases)
-    # A row without a system message is not meant to get the default one.
-    plain = Template(own, None)
-    return sum(plain.render(case.question["messages"]) == own(case.question["messages"]) for case in cases)
+    is_chat = KIND == "chat"
+    same = count_same_prompts(own, [case.question["messages"] for case in cases]) if is_chat else len(cases)
+    if same == len(cases):
+        start = tokenizer.bos_token if tokenizer("a").input_ids[0] == tokenizer.bos_token_id else ""
+        stop = tokenizer.decode(end_of_turn(tokenizer))
+        text = modelfile(file, Template(own, SYSTEM) if is_chat else None, SYSTEM, start, stop)
+        (EXPORT / "Modelfile").write_text(text, encoding="utf-8")
+    return same
 
 
 def export_gguf(cases: list[Case], quantization: str, computed_in: torch.dtype) -> tuple[Trial, dict]:
@@ -135,6 +134,8 @@ def model_card(report: dict[str, Any]) -> str:
     usage = Path("usage.txt").read_text(encoding="utf-8")
     if "quantization" in report:
         usage = usage.replace(f"-{TYPES[0].upper()}.gguf", f"-{report['quantization'].upper()}.gguf")
+    if not (EXPORT / "Modelfile").exists():
+        usage = "".join(line for line in usage.splitlines(keepends=True) if not line.startswith("ollama "))
     return f"""---
 {f"base_model: {model}" if is_named else "# The base model came from a folder."}
 base_model_relation: finetune

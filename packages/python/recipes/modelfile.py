@@ -52,6 +52,16 @@ class Template:
 {{{{- end }}}}"""
 
 
+def count_same_prompts(render: Render, conversations: list[list[dict]]) -> int:
+    """Returns for how many of the conversations Ollama would build the prompt that `render` does."""
+    try:
+        # A row without a system message is not meant to get the default one.
+        template = Template(render, None)
+    except (TemplateError, ValueError):  # The model's template repeats, drops or rewrites a turn.
+        return 0
+    return sum(template.render(messages) == render(messages) for messages in conversations)
+
+
 def modelfile(file: str, template: Template | None, system: str | None, added_start: str, stop: str) -> str:
     """`added_start` is what the tokenizer puts before each prompt. Without a template, the model continues a text."""
     lines = [f"FROM ./{file}", f'TEMPLATE """{template.source(added_start) if template else "{{ .Prompt }}"}"""']

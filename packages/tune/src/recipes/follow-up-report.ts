@@ -39,7 +39,7 @@ export interface ExportReport extends Readonly<Record<(typeof EXPORT_COUNTS)[num
   readonly loss: { readonly tuned: number | null; readonly exported: number | null };
   /** The share of the answers' places at which both models choose the same next token. */
   readonly sameTokens: number;
-  /** For how many rows the Modelfile's template gives the prompt that was trained. */
+  /** For how many rows the Modelfile's template gives the prompt that was trained. Unless it is all, the export has no Modelfile. */
   readonly ollamaPrompts?: number;
 }
 
@@ -103,8 +103,10 @@ export function describeAgreement({ rows, heldOut, sameTokens, samples, sameSamp
   return `On ${scored}, they choose the same next token ${(100 * sameTokens).toFixed(1)}% of the time. ${sameSamples} of ${counted(samples, "sample answer")} begin alike.`;
 }
 
+const ollamaMissesOf = ({ rows, ollamaPrompts = rows }: ExportReport): number => rows - ollamaPrompts;
+
 export function exportWarningsOf(report: ExportReport): string[] {
-  const { verdict, rows, samePrompts, ollamaPrompts = rows, quantization = "f16" } = report;
+  const { verdict, rows, samePrompts, quantization = "f16" } = report;
   const cause =
     samePrompts < rows
       ? `Its template or tokenizer changes the prompt of ${counted(rows - samePrompts, "row")}.`
@@ -113,8 +115,8 @@ export function exportWarningsOf(report: ExportReport): string[] {
         : "Compare the sample answers before you use it.";
   return [
     verdict === "different" ? `${EXPORT_VERDICTS.different} ${cause}` : [],
-    ollamaPrompts < rows
-      ? `In Ollama, ${counted(rows - ollamaPrompts, "row")} would get another prompt than in training. Check the Modelfile's TEMPLATE.`
+    ollamaMissesOf(report) > 0
+      ? `In Ollama, ${counted(ollamaMissesOf(report), "row")} would get another prompt than in training, so no Modelfile is offered. Run the file with llama.cpp.`
       : [],
   ].flat();
 }
@@ -123,4 +125,7 @@ export function exportWarningsOf(report: ExportReport): string[] {
 export const exportUsageOf = (report: ExportReport, folder: string, system: string | undefined): string =>
   report.quantization === undefined
     ? usageOf(report.kind, folder, { system, isMerged: true })
-    : ggufUsageOf({ ...report, quantization: report.quantization }, folder);
+    : ggufUsageOf(
+        { ...report, quantization: report.quantization, isOllamaUnfit: ollamaMissesOf(report) > 0 },
+        folder,
+      );

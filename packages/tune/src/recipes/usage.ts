@@ -68,6 +68,8 @@ export interface GgufExport {
   readonly quantization: string;
   /** The folder has the system message as `system.txt`. */
   readonly hasSystem: boolean;
+  /** No Modelfile can give the prompt that was trained. */
+  readonly isOllamaUnfit?: boolean;
 }
 
 export const ggufFileOf = ({ name, quantization }: GgufExport): string =>
@@ -75,14 +77,14 @@ export const ggufFileOf = ({ name, quantization }: GgufExport): string =>
 
 /** Returns the shell lines that run an exported GGUF file in llama.cpp and in Ollama, with the prompt that was trained. */
 export function ggufUsageOf(exported: GgufExport, folder: string): string {
-  const { name, kind, hasSystem } = exported;
+  const { name, kind, hasSystem, isOllamaUnfit } = exported;
   const file = ggufFileOf(exported);
   const lines = [
     folder === "." ? [] : `cd ${shellQuote(folder)}`,
     kind === "chat"
       ? `llama-cli -m ${file} --reasoning off${hasSystem ? " -sysf system.txt" : ""}`
       : `llama-completion -m ${file} -no-cnv -n 64 -p The`,
-    `ollama create ${name} && ollama run ${name}`,
+    isOllamaUnfit ? [] : `ollama create ${name} && ollama run ${name}`,
   ];
   return `${lines.flat().join("\n")}\n`;
 }

@@ -107,6 +107,20 @@ describe("what an export tells its user", () => {
     assert.equal(warningsOf({ verdict: "same", ollamaPrompts: 9 }), "");
   });
 
+  it("offers Ollama only if it would give every row the prompt that was trained", () => {
+    const usage = (ollamaPrompts: number) =>
+      exportUsageOf(parse({ ollamaPrompts }) ?? assert.fail(), ".", undefined);
+    assert.match(usage(9), /^llama-cli .*\nollama create/);
+    assert.match(usage(8), /^llama-cli .*\n$/);
+    const counts = python(`import sys, types
+sys.modules["jinja2"] = types.SimpleNamespace(TemplateError=KeyError)
+from modelfile import *
+rows = [[dict(role="user", content=text)] for text in ("a", " b ")]
+for spell in (str, str.strip, lambda text: 2 * text):
+    print(count_same_prompts(lambda turns: "".join(f"<{spell(t['content'])}>" for t in turns), rows), end=" ")`);
+    assert.equal(counts, "2 1 0 ");
+  });
+
   it("has no word of the provider in a command", () => {
     assert.equal(parse({ name: "a; reboot" }), undefined);
     assert.equal(parse({ quantization: "$(reboot)" }), undefined);
