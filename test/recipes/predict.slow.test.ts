@@ -43,7 +43,9 @@ it("a classifier is tuned on a file in Windows-1252, and labels the next one", a
   await t.test(
     "the command returns the file with its predictions, marks the cut, and scores it",
     async (t) => {
-      const run = user.start(...words("predict tickets june.csv --to june --yes"));
+      const question = await user.start(...words("predict tickets june.csv --yes")).said(1);
+      assert.match(question, /not text in the encoding UTF-8.*--encoding windows-1252: "café"/s);
+      const run = user.start(...words("predict tickets june.csv --encoding windows-1252 --to june --yes"));
       assert.match(await run.output(), /^score +100\.0% accuracy and 100\.0% macro F1 on 2 labelled rows/m);
       t.diagnostic(await run.said());
       const csv = user.read("june/output/predictions.csv");

@@ -55,7 +55,7 @@ describe("dekuper tune", { concurrency: 2 }, () => {
   it("a spreadsheet becomes a classifier on two GPUs, across a move", async (t) => {
     const user = await newUser();
     const tune = ["tune", "tickets.csv", "--text", "subject", "--label", "team", "--yes"];
-    assert.match(await user.start(...tune).said(1), /line 4: the label is empty/);
+    assert.match(await user.start(...tune).said(1), /row 4: the label is empty/);
 
     user.write({ "hold.py": HOLD });
     const run = user.start(

@@ -11,6 +11,10 @@ function answersTo({ about, columns, remedy }: Question): { use: string | undefi
       return { use: "Train on the good answers only", decline: "Train on all answers" };
     case "label":
       return { use: `Use ${excerpt(columns[0] ?? "")}`, decline: "Keep the labels" };
+    case "no-labels":
+      return { use: undefined, decline: "Train a language model" };
+    case "missing-labels":
+      return { use: "Leave those rows out", decline: "Keep it as a label" };
     case "similar-labels":
       return { use: "Make them one label", decline: "Keep them apart" };
     case "conflicting-labels":
@@ -46,7 +50,9 @@ export function DataQuestions({
           <Button size="small" onClick={() => choose((now) => withDeclined(now, question))}>
             {decline}
           </Button>
-          {question.about === "conflicting-labels" && "or correct the data and add it again."}
+          {question.about === "no-labels" && "or add a column of labels, and add the file again."}
+          {["conflicting-labels", "missing-labels"].includes(question.about) &&
+            "or correct the data and add it again."}
         </div>
       </Notice>
     );

@@ -11,6 +11,7 @@ import {
   type PredictReport,
   parseExportReport,
   parsePredictReport,
+  predictionsFileName,
   predictWarningsOf,
 } from "@dekuper/tune/recipes";
 import { skipToken, useMutation, useQuery } from "@tanstack/react-query";
@@ -64,7 +65,10 @@ function Predictions({ report, run, view }: RunSectionProps & { report: PredictR
   const size = view.files.find((file) => file.path === path)?.size ?? 0;
   const { mutate, isPending, error } = useMutation({
     mutationFn: async () =>
-      watch && streamFile(outputSourceOf(watch), path, (bytes) => saveStream(`${run.name}.csv`, bytes, size)),
+      watch &&
+      streamFile(outputSourceOf(watch), path, (bytes) =>
+        saveStream(predictionsFileName(report, run.name), bytes, size),
+      ),
   });
   return (
     <section aria-label="Predictions">

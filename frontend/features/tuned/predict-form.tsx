@@ -13,8 +13,8 @@ import { FollowUpOrder } from "./follow-up-order.tsx";
 import { type PredictChoices, usePredictionRows } from "./use-prediction-rows.ts";
 
 const EXAMPLE_LENGTH = 300;
-/** The faults that one of the form's selects answers. */
-const QUESTIONS: readonly unknown[] = ["columns", "sheet", "encoding"];
+/** The faults that one of the form's controls answers. */
+const QUESTIONS: readonly unknown[] = ["columns", "sheet", "encoding", "header"];
 
 type Reading = ReturnType<typeof usePredictionRows>;
 
@@ -36,7 +36,7 @@ export function PredictForm({ tuned, onPlaced }: { tuned: TunedRun; onPlaced: ()
       </div>
       {choices && <ReadingFields {...reading} kind={tuned.kind} choices={choices} />}
       {isPending && <p role="status">Reading the rows.</p>}
-      {error && choices && <Problem error={error} onSkip={() => read({ ...choices, skipBadRows: true })} />}
+      {error && choices && <Problem error={error} onAnswer={(answer) => read({ ...choices, ...answer })} />}
       {data && <Preview {...data} />}
       <FollowUpOrder draft={data?.draft} onPlaced={onPlaced} />
     </div>
@@ -107,7 +107,7 @@ function ReadingFields({
   );
 }
 
-function Problem({ error, onSkip }: { error: Error; onSkip: () => void }) {
+function Problem({ error, onAnswer }: { error: Error; onAnswer: (answer: Partial<PredictChoices>) => void }) {
   if (!isDekuperError(error, "DATA_INVALID")) return <ErrorNotice error={error} />;
   const { fault } = error.details;
   return (
@@ -117,9 +117,19 @@ function Problem({ error, onSkip }: { error: Error; onSkip: () => void }) {
         {error.message.includes("\n") ? "\n" : " "}
         {hintForApp(error.parts.hint)}
       </p>
+      {fault === "header" && (
+        <div className="row">
+          <Button size="small" onClick={() => onAnswer({ format: "table" })}>
+            It is a header
+          </Button>
+          <Button size="small" onClick={() => onAnswer({ format: "headerless" })}>
+            It needs a prediction
+          </Button>
+        </div>
+      )}
       {fault === "bad-rows" && (
         <div>
-          <Button size="small" onClick={onSkip}>
+          <Button size="small" onClick={() => onAnswer({ skipBadRows: true })}>
             Leave such rows without a prediction
           </Button>
         </div>

@@ -119,7 +119,7 @@ it(
     await field(page, "Encoding").selectOption("windows-1252");
     await field(page, "Text column").selectOption("Betreff");
     await field(page, "Label column").selectOption("Team");
-    await panel.getByText(/line 32: it has 1 cell.*line 33: the label is empty/s).waitFor();
+    await panel.getByText(/row 32: it has 1 cell.*row 33: the label is empty/s).waitFor();
     assert.deepEqual((await panel.getByRole("cell").allInnerTexts()).slice(0, 4), [
       "<b>Café</b> 0",
       "007",
@@ -143,7 +143,7 @@ it(
     assert.notEqual((await draftTaskOf(page)).env.DATA_VERSION, task.env.DATA_VERSION);
 
     await addData(page, "book.xlsx", "PK\x03\x04");
-    await panel.getByText("The ZIP archive cannot be read").waitFor();
+    await panel.getByText("The workbook is cut off or damaged").waitFor();
     await assertBlocked(page);
   }),
 );
@@ -230,6 +230,25 @@ it(
     await button(page, "Continue without them").click();
     await untilPriced(page);
     assert.equal(await labels.count(), 3);
+
+    await add("lines.csv", `${'"Hello,\n\nit is late",Repair\n'.repeat(4)}No label,\n`);
+    await panel.getByText("row 36: the label is empty").waitFor();
+
+    await add(
+      "null.csv",
+      lines(6, (at) => `Nobody has read letter ${at},NULL`),
+    );
+    await button(page, "Keep it as a label").waitFor();
+    await assertBlocked(page);
+    await button(page, "Leave those rows out").click();
+    await untilPriced(page);
+    assert.equal(await labels.count(), 3);
+
+    await addData(page, "texts.csv", `text\n${lines(30, (at) => `Order ${at} is late`)}`);
+    await panel.getByText("has no labels or answers").waitFor();
+    await assertBlocked(page);
+    await button(page, "Train a language model").click();
+    await untilPriced(page);
 
     await add("conflict.csv", ticketLines(12).replace(/,\w+$/gm, ",Sales"));
     await button(page, "Train on these labels anyway").waitFor();

@@ -132,7 +132,7 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     await dropFolder(page, csv, "Drop your data here");
     await field(page, "Text column").selectOption("Subject");
     await field(page, "Label column").selectOption("Team");
-    await panel.getByText("line 11: the label is empty").waitFor();
+    await panel.getByText("row 11: the label is empty").waitFor();
     await button(page, "Continue without it").click();
     await panel.getByText("96 rows to train on, and 24 held out").waitFor();
     await button(page, RUN).click({ trial: true });
@@ -239,7 +239,7 @@ it("says that a model did not improve, shows a provider's files as text, stores 
     assert.deepEqual([after, env.QUANTIZATION], [address.slice(-66), "q4_k_m"]);
   }));
 
-it("reads a new file as the training did, lets the user choose its column, sheet and encoding, and offers more training", () =>
+it("lets the user choose a new file's encoding, column, sheet and header, and offers more training", () =>
   visit(async (page) => {
     // The run has what a training leaves on a Windows-1252 file without a header, except for the model.
     const written = new Map<string, unknown>();
@@ -283,6 +283,8 @@ it("reads a new file as the training did, lets the user choose its column, sheet
     };
 
     await addData(page, "ansi.csv", latin1("id,text\nT-1,The café is closed\nT-2,My fan is late\n"));
+    await asks(/Line 2 is not text/);
+    await field(page, "Encoding").selectOption("windows-1252");
     await showsFirst("The café is closed");
     await field(page, "Encoding").selectOption("windows-1251");
     await showsFirst("The cafй is closed");
@@ -311,6 +313,8 @@ it("reads a new file as the training did, lets the user choose its column, sheet
       "Where is my parcel?",
     ];
     await addData(page, "one.csv", ["Customer message", ...texts].join("\n"));
+    await asks(/whether row 1 is a header/);
+    await button(dialog, "It is a header").click();
     await showsFirst("I was charged twice for the oven");
     await dialog.getByText("has 4 rows").waitFor();
 

@@ -127,6 +127,7 @@ def write_result() -> None:
         "version": 1,
         **{name: counts[name] for name in ("predicted", "skipped", *CUT_PARTS)},
         "escaped": writer.escaped,
+        "file": TABLE.get("file"),
         **({"scores": {"rows": len(truth), **score(guesses, truth)}} if truth else {}),
     }
     (OUTPUT / "predict.json").write_text(json.dumps(report, indent=2))

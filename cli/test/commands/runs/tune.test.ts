@@ -110,7 +110,7 @@ it("tune --eject writes a task folder, overwrites nothing, and leaves nothing af
       env,
     });
 
-  assert.match((await eject()).stderr, /line 24: it has 1 cell/);
+  assert.match((await eject()).stderr, /row 24: it has 1 cell/);
   assert.deepEqual(readdirSync(stateDir), ["a.csv"]);
   const { stdout, stderr } = await eject(
     "--skip-bad-rows",

@@ -7,6 +7,16 @@ export const TRAINING_FINDINGS = {
     about: "task",
     summary: "`tune` would train without a column that seems to matter.",
   },
+  "no-labels": {
+    consequence: "ask",
+    about: "task",
+    summary: "`tune` would train a language model on a table that has only texts.",
+  },
+  "missing-labels": {
+    consequence: "ask",
+    about: "task",
+    summary: "Over 1% of `tune`'s rows have a label such as `NULL`, which exports write for a missing value.",
+  },
   "similar-labels": {
     consequence: "ask",
     about: "task",

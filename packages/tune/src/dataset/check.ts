@@ -174,7 +174,9 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     .sort((one, other) => other.rows - one.rows || (one.label < other.label ? -1 : 1));
   const continued = continuedLabels(labels, earlier?.labels ?? []);
   const absent = continued.filter((label) => !division.counts.has(label));
-  const found = doubts.finish(labels, firstPlaces);
+  const labelColumn =
+    options.where === undefined ? facts.names.find((name) => name === facts.columns.label) : undefined;
+  const found = doubts.finish(labels, firstPlaces, labelColumn);
   const questions = [...facts.questions, ...found.questions];
   const { encoding, sheet, format } = options;
   const manifest = {

@@ -16,6 +16,8 @@ export interface ColumnContent {
   readonly content: Content;
   readonly distinct: ReadonlySet<string>;
   readonly isNumeric: boolean;
+  /** How many values are not empty. */
+  readonly count: number;
   /** The average, in characters. */
   readonly length: number;
 }
@@ -56,7 +58,7 @@ export function contentOf(values: readonly unknown[]): ColumnContent {
     if (isNumeric) return "number";
     return shareOf(hasWords) >= 0.5 ? "words" : "code";
   };
-  return { content: classify(), distinct, isNumeric, length };
+  return { content: classify(), distinct, isNumeric, count: texts.length, length };
 }
 
 /** Returns the columns that look like a label and like a text, the likeliest first. */
@@ -67,6 +69,8 @@ export function candidatesAmong(contents: ReadonlyMap<string, ColumnContent>): {
   const having = (wanted: Content) => [...contents].filter(([, { content }]) => content === wanted);
   // The first rows of a sorted file all have one label.
   const labels = [...having("category"), ...having("constant")];
-  const texts = having("words").sort(([, one], [, other]) => other.length - one.length);
+  // A column that few rows fill is not the main text, however long its values are.
+  const amountOf = ({ count, length }: ColumnContent): number => count * length;
+  const texts = having("words").sort(([, one], [, other]) => amountOf(other) - amountOf(one));
   return { labels: labels.map(([name]) => name), texts: texts.map(([name]) => name) };
 }

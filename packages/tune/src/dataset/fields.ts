@@ -6,10 +6,10 @@ import { type Columns, foldName, type RoleChoices } from "./roles.ts";
 export type Fields = Readonly<Record<string, unknown>>;
 
 export interface DataRecord {
-  /** The line on which it begins, or its number where the format has no lines. */
+  /** Its row as a spreadsheet numbers it, or else the line on which it begins. The file's `unit` says which. */
   readonly at: number;
   readonly fields: Fields;
-  /** A table's row as the file has it. */
+  /** A table's row as the file has it, or as its sheet shows it. */
   readonly cells?: readonly string[];
   /** A blank row, or a repeated header. Only `everyRow` gives these. */
   readonly isFiller?: boolean;
@@ -66,7 +66,7 @@ export interface ReadOptions extends RoleChoices {
   readonly sheet?: string | undefined;
   /** The default for `sheet`, if the workbook has a sheet of this name. */
   readonly preferredSheet?: string | undefined;
-  /** Also gives the blank rows and repeated headers, so that a result can have the rows of its input. */
+  /** Also gives the blank rows, repeated headers and rows that omit their last cells, so that a result can have the rows of its input. */
   readonly everyRow?: boolean | undefined;
 }
 
@@ -108,14 +108,18 @@ export interface RecordFacts {
   readonly warnings: readonly string[];
 }
 
+/** Says where a record is, for a message. A bare number is a line. */
+export const placeIn = ({ unit }: RecordFacts, at: BadRow["at"], file?: string): BadRow["at"] =>
+  typeof at === "number" && (unit || file) ? `${unit ?? "line"} ${at}${file ? ` of ${file}` : ""}` : at;
+
 export interface Records extends RecordFacts {
   /** Can be read once. */
   readonly batches: AsyncIterable<readonly (DataRecord | BadRow)[]>;
 }
 
-/** Reads one format of text file. `read` gets all of its lines in order, and then `undefined`. */
+/** Reads one format of text file. `read` gets all of its lines in order, with their endings, and then `undefined`. */
 export interface LineReader extends RecordFacts {
-  read(text: string | undefined, line: number): (DataRecord | BadRow)[];
+  read(text: string | undefined, line: number, end?: string): (DataRecord | BadRow)[];
 }
 
 export const isBlank = (text: string): boolean => !/\S/.test(text);

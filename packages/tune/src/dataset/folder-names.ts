@@ -1,8 +1,8 @@
 /** Windows writes the names in a ZIP archive in its own code page, and does not say which. */
-import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
-import { candidateOf, choiceDetails, describeCandidates } from "./candidates.ts";
+import type { DekuperError } from "@dekuper/protocol";
+import { candidateOf } from "./candidates.ts";
+import { encodingError, isLegible } from "./encodings.ts";
 import { decoderFor } from "./formats/lines.ts";
-import { flag } from "./problems.ts";
 
 /** The default of ZIP, which `TextDecoder` lacks. */
 export const WESTERN_NAMES = "cp437";
@@ -27,13 +27,11 @@ export function folderNamesError(files: readonly { path: string; rawPath: Uint8A
     const folders = files.map(
       ({ path, rawPath }) => (decoder?.decode(rawPath) ?? path).split(/[/\\]/).at(-2) ?? "",
     );
-    return folders.some((folder) => /[\ufffd\p{Cc}\p{Co}]/u.test(folder))
-      ? []
-      : candidateOf(encoding, folders);
+    return folders.every(isLegible) ? candidateOf(encoding, folders) : [];
   });
-  const lines = describeCandidates(encodings, (name) => flag("encoding", name));
-  return new DekuperError("DATA_INVALID", "The names of the labels' folders are not in UTF-8.", {
-    details: { fault: "encoding", ...choiceDetails({ encodings }) },
-    hint: msg`Choose the encoding in which they are right${onCommandLine(`:\n${lines}`, ".")}`,
-  });
+  return encodingError(
+    "The names of the labels' folders are not in UTF-8.",
+    "Choose the encoding in which they are right",
+    encodings,
+  );
 }

@@ -1,7 +1,7 @@
 /**
  * Reads a new file for a trained model: every record with all of its columns, and the input that training would build from
  * it. The user's choices come first, then what the file says of itself, and then the way in which the training's file was
- * read. A column that is still in doubt is a question.
+ * read. A column or a header that is still in doubt is a question. So is an encoding, because each file has its own.
  */
 import { DekuperError, isDekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import { type Candidate, candidateOf, choiceDetails, describeCandidates } from "./candidates.ts";
@@ -16,7 +16,7 @@ import {
 } from "./fields.ts";
 import type { Seekable } from "./formats/lines.ts";
 import { peek } from "./formats/peek.ts";
-import { type BadRow, flag, quoted } from "./problems.ts";
+import { type BadRow, dataError, flag, quoted, quotedList } from "./problems.ts";
 import { type DataFile, openRecords } from "./records.ts";
 import {
   type Columns,
@@ -25,6 +25,7 @@ import {
   type InputSpec,
   isPosition,
   isUsualName,
+  ROLES,
   type Role,
   resolveColumn,
 } from "./roles.ts";
@@ -37,8 +38,10 @@ const HEAD_RECORDS = 200;
 export type SeekableFile = DataFile & { readonly content: Seekable };
 
 export interface TrainedInput extends InputSpec {
-  /** What the user chose for the training's file. */
-  readonly reading?: Pick<ReadOptions, "encoding" | "format" | "sheet"> | undefined;
+  /** What the user chose for the training's file, and that file's columns. */
+  readonly reading?:
+    | (Pick<ReadOptions, "format" | "sheet"> & { readonly names?: readonly string[] })
+    | undefined;
   readonly labels?: readonly string[] | undefined;
 }
 
@@ -140,6 +143,25 @@ function columnError(
   );
 }
 
+/**
+ * A header gets no prediction, and nor do the rows above it. So a row is one only if it has a name that was expected, and
+ * does not follow a row of data. How its cells look is no proof: "Broken" is as short as any name.
+ */
+function requireEvidentHeader({ table }: RecordFacts, expected: readonly string[]): void {
+  if (table?.header === undefined) return;
+  const filled = (cells: readonly string[] = []): string[] => cells.flatMap((cell) => cell.trim() || []);
+  const names = filled(table.header);
+  const isExpected =
+    expected.some((name) => !isPosition(name) && findColumn(names, name)) ||
+    names.some((name) => ROLES.some((role) => isUsualName(role, name)));
+  if (isExpected && filled(table.above.at(-1)).length < names.length) return;
+  throw dataError(
+    "header",
+    `It is unclear whether row ${table.above.length + 1} is a header: ${quotedList(names, 4)}.`,
+    msg`${onCommandLine("If it names the columns: --format table\nIf it needs a prediction: --format headerless")}`,
+  );
+}
+
 async function openWith(file: SeekableFile, trained: TrainedInput, options: ReadOptions): Promise<Inputs> {
   const chosen: Columns = Object.fromEntries(
     Object.entries(options.columns ?? {}).filter(([, column]) => column),
@@ -161,6 +183,11 @@ async function openWith(file: SeekableFile, trained: TrainedInput, options: Read
   if (columns === undefined) throw columnError(facts, candidates, role, wanted);
   if (chosen.label && !resolveColumn(facts.columns, chosen.label))
     throw columnError(facts, candidates, "label", chosen.label);
+  if (options.format === undefined)
+    requireEvidentHeader(facts, [
+      ...[chosen, trained.columns].flatMap(columnsUsedBy),
+      ...(trained.reading?.names ?? []),
+    ]);
 
   const spec = { kind: trained.kind, columns };
   const hasLabels = trained.kind === "labelled-text" && resolveColumn(facts.columns, columns.label ?? "");
@@ -178,31 +205,18 @@ async function openWith(file: SeekableFile, trained: TrainedInput, options: Read
   return { ...facts, used, candidates, batches: withInputs() };
 }
 
-const faultOf = (error: unknown): unknown => (isDekuperError(error) ? error.details.fault : undefined);
-
-/** Legacy encodings accept nearly all bytes, but their text is hardly ever valid UTF-8. The first fault may be far down. */
-async function isUnicode(file: SeekableFile, options: ReadOptions): Promise<boolean> {
-  try {
-    for await (const _ of (await openRecords(file, options)).batches);
-    return true;
-  } catch (error) {
-    // Any other fault occurs again when the file is read.
-    return faultOf(error) !== "encoding";
-  }
-}
-
-/** A text file has an input on each line. Throws `DATA_INVALID`, with the candidates if a sheet or a column is in doubt. */
+/** A text file has an input on each line. Throws `DATA_INVALID`, with the candidates if a sheet, a column or the encoding is in doubt. */
 export async function openInputs(
   file: SeekableFile,
   trained: TrainedInput,
   chosen: ReadOptions = {},
 ): Promise<Inputs> {
-  const { encoding, format, sheet } = trained.reading ?? {};
-  const isLegacy = encoding && !chosen.encoding && !(await isUnicode(file, chosen));
-  const options = { ...chosen, ...(isLegacy && { encoding }), preferredSheet: sheet };
+  const { format, sheet } = trained.reading ?? {};
+  const options = { ...chosen, preferredSheet: sheet };
   return openWith(file, trained, options).catch((error: unknown) => {
-    // Prose would join lines, and each line is a row here.
-    if (faultOf(error) !== "columns" || chosen.format || !format || format === "prose") throw error;
+    const isLayoutOpen = isDekuperError(error) && ["columns", "header"].includes(String(error.details.fault));
+    // Only these layouts give every row a prediction: prose would join lines, and a table would lose its first.
+    if (!isLayoutOpen || chosen.format || (format !== "headerless" && format !== "lines")) throw error;
     return openWith(file, trained, { ...options, format }).catch(() => Promise.reject(error));
   });
 }

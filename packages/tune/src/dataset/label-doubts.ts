@@ -1,13 +1,15 @@
-/** Finds labels that contradict each other: two spellings of one label, and two labels for one input. */
+/** Finds labels that would teach the wrong thing: two spellings of one label, two labels for one input, and marks for no label. */
 import { copyOf } from "./hold-out.ts";
 import { foldLabel, type LabelCount, type LabelPlaces, listLabels } from "./labels.ts";
-import { type BadRow, counted, excerpt, quoted } from "./problems.ts";
+import { type BadRow, counted, describePlace, quoted } from "./problems.ts";
 import type { Question } from "./questions.ts";
 
 /** Up to this share of the rows, a doubt is only a warning. Most real data has a few such rows. */
 const MAX_SHARE = 0.01;
 const MAX_INPUTS = 50_000;
 const LISTED_CONFLICTS = 3;
+/** What databases and programs export for a missing value. "NA" and "none" are too often real labels. */
+const MISSING_VALUE = /^([<([]?(null|NULL|Null|nan|NaN|undefined)[>)\]]?|N\/A|n\/a|<NA>|None|\\N)$/;
 
 interface Vote {
   readonly label: string;
@@ -18,8 +20,7 @@ interface Vote {
 const sumOf = (counts: readonly { readonly rows: number }[]): number =>
   counts.reduce((sum, { rows }) => sum + rows, 0);
 
-const describeVote = ({ label, at }: Vote): string =>
-  `${quoted(label)} in ${typeof at === "number" ? `line ${at}` : excerpt(at, 120)}`;
+const describeVote = ({ label, at }: Vote): string => `${quoted(label)} in ${describePlace(at)}`;
 
 export class LabelDoubts {
   readonly #earlier: readonly string[];
@@ -59,15 +60,37 @@ export class LabelDoubts {
     for (const own of this.#votes.keys()) if (own % this.#stride !== 0) this.#votes.delete(own);
   }
 
-  /** `labels` has the commonest first. */
-  finish(labels: readonly LabelCount[], places: LabelPlaces): { questions: Question[]; warnings: string[] } {
-    const found = [this.#similar(labels, places), this.#conflicting()].filter(({ share }) => share > 0);
+  /** `labels` has the commonest first. `column` has them, if a condition on it can leave rows out. */
+  finish(
+    labels: readonly LabelCount[],
+    places: LabelPlaces,
+    column: string | undefined,
+  ): { questions: Question[]; warnings: string[] } {
+    const found = [
+      this.#missing(labels, places, column),
+      this.#similar(labels, places),
+      this.#conflicting(),
+    ].filter(({ share }) => share > 0);
     return {
       questions: found.flatMap(({ share, ...question }) =>
         share > MAX_SHARE ? { ...question, columns: [], isBlocking: false } : [],
       ),
       warnings: found.flatMap(({ share, message }) => (share > MAX_SHARE ? [] : message)),
     };
+  }
+
+  /** A label that the earlier model has is one on purpose. */
+  #missing(labels: readonly LabelCount[], places: LabelPlaces, column: string | undefined) {
+    const marks = labels.filter(({ label }) => MISSING_VALUE.test(label) && !this.#earlier.includes(label));
+    const names = marks.map(({ label }) => label);
+    // A condition names one value, in any letter case.
+    const isOneValue = new Set(names.map((name) => name.toLowerCase())).size === 1;
+    return {
+      about: "missing-labels",
+      share: sumOf(marks) / sumOf(labels),
+      message: `In ${counted(sumOf(marks), "row")}, the label seems to mark a missing value, but would be learned like any other: ${listLabels(names, places)}.`,
+      ...(column && isOneValue && { remedy: { where: `${column}!=${names[0]}` } }),
+    } as const;
   }
 
   #similar(labels: readonly LabelCount[], places: LabelPlaces) {

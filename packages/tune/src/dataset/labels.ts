@@ -1,7 +1,7 @@
 /** Finds what is suspicious about a classifier's labels. */
 import { DekuperError, msg, onCommandLine } from "@dekuper/protocol";
 import { isNumber } from "./column-content.ts";
-import { type BadRow, dataError, excerpt, quoted } from "./problems.ts";
+import { type BadRow, dataError, describePlace, quoted } from "./problems.ts";
 
 export const FEW_ROWS_OF_A_LABEL = 5;
 const LISTED_LABELS = 12;
@@ -54,13 +54,13 @@ export const foldLabel = (label: string): string =>
 /** Each label's first places, up to `FEW_ROWS_OF_A_LABEL`. */
 export type LabelPlaces = ReadonlyMap<string, readonly BadRow["at"][]>;
 
-/** Names all lines of a rare label, and the first line of any other. */
+/** Names all places of a rare label, and the first of any other. */
 function describePlaces(places: readonly BadRow["at"][]): string {
   const [first] = places;
   if (first === undefined) return "the earlier model's";
-  if (typeof first === "string") return `as in ${excerpt(first, 120)}`;
-  if (places.length >= FEW_ROWS_OF_A_LABEL) return `first in line ${first}`;
-  return `${places.length === 1 ? "line" : "lines"} ${places.join(", ")}`;
+  return places.length >= FEW_ROWS_OF_A_LABEL
+    ? `first in ${describePlace(first)}`
+    : places.map(describePlace).join(", ");
 }
 
 export const listLabels = (names: readonly string[], places: LabelPlaces): string =>

@@ -24,7 +24,6 @@ import {
   type RoleChoices,
 } from "./roles.ts";
 import { splitNamed } from "./splits.ts";
-import { templateWith } from "./template.ts";
 
 const MAX_NESTING = 3;
 const MAX_NESTED_NAMES = 40;
@@ -180,9 +179,10 @@ export function unknownRolesError(
   ): string | undefined => among.find((name) => isUsualName(role, name));
   // A wrong suggestion is worse than none.
   const only = (among: readonly string[]): string => (among.length === 1 && among[0]) || "COLUMN";
-  const [first = "COLUMN", ...later] = texts;
-  const text = usual("text", texts) ?? only(texts);
-  const input = text === "COLUMN" && later.length > 0 && later.length < 6 ? templateWith(first, later) : text;
+  const [first = "COLUMN"] = texts;
+  // The check that follows asks about any other column of text.
+  const [main = first] = candidatesAmong(contentsOf(texts, head)).texts;
+  const text = usual("text", texts) ?? main;
   const label =
     usual(
       "label",
@@ -207,7 +207,7 @@ export function unknownRolesError(
     },
     hint: [
       "Give the columns' names, or their positions from 1:",
-      `for a classifier: ${flag("text", input)} ${flag("label", label)}`,
+      `for a classifier: ${flag("text", text)} ${flag("label", label)}`,
       `for a chat model: ${messages ? flag("messages", messages) : `${flag("prompt", prompt)} ${flag("answer", answer)}`}`,
       `for plain text:   ${flag("text", text)} --recipe chat`,
       ...(["text", "label"] as const).flatMap((role) =>

@@ -6,7 +6,7 @@ import { DekuperError, type Message, shellQuote } from "@dekuper/protocol";
 export type Unsupported = "preference-pairs" | "tool-calls" | "several-labels";
 
 export interface BadRow {
-  /** The line on which the row begins, or its place in words: an image's path, or "row 7 of test.parquet". */
+  /** The line on which the row begins, or its place in words: an image's path, "row 7", or "row 7 of test.parquet". */
   readonly at: number | string;
   readonly problem: string;
   /** Set if the row is valid data for another kind of task. */
@@ -18,7 +18,15 @@ export interface BadRow {
 }
 
 export type DataFault =
-  "format" | "encoding" | "sheet" | "columns" | "labels" | "bad-rows" | "too-few-rows" | "unsupported";
+  | "format"
+  | "encoding"
+  | "sheet"
+  | "header"
+  | "columns"
+  | "labels"
+  | "bad-rows"
+  | "too-few-rows"
+  | "unsupported";
 
 export const dataError = (fault: DataFault, message: string, hint: Message): DekuperError =>
   new DekuperError("DATA_INVALID", message, { hint, details: { fault } });
@@ -48,5 +56,7 @@ export const flag = (name: string, value: string): string =>
 export const counted = (count: number, noun: string): string =>
   `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 
-export const describeBadRow = ({ at, problem }: BadRow): string =>
-  `${typeof at === "number" ? `line ${at}` : excerpt(at, 120)}: ${problem}`;
+export const describePlace = (at: BadRow["at"]): string =>
+  typeof at === "number" ? `line ${at}` : excerpt(at, 120);
+
+export const describeBadRow = ({ at, problem }: BadRow): string => `${describePlace(at)}: ${problem}`;

@@ -31,7 +31,13 @@ type ColumnDoubt = "input" | "options" | "rating" | "label" | "preference-pairs"
 
 export interface Question {
   /** A question without `columns` is about the rows, and `about` is then the kind of its finding. */
-  readonly about: ColumnDoubt | "similar-labels" | "conflicting-labels" | "long-rows";
+  readonly about:
+    | ColumnDoubt
+    | "no-labels"
+    | "missing-labels"
+    | "similar-labels"
+    | "conflicting-labels"
+    | "long-rows";
   readonly columns: readonly string[];
   readonly message: string;
   /** Training without an answer is certain to teach the wrong thing. */
@@ -45,6 +51,14 @@ export interface Question {
     readonly model?: string;
   };
 }
+
+/** People keep texts in a spreadsheet to label them, and seldom to train a language model. */
+export const NO_LABELS: Question = {
+  about: "no-labels",
+  columns: [],
+  isBlocking: false,
+  message: "The table has no labels or answers, so the model would only learn to continue its texts.",
+};
 
 interface Observation {
   readonly key: number;
@@ -277,6 +291,9 @@ function rowRemedyOf({
   about: Question["about"];
   remedy: Question["remedy"];
 }): string {
+  if (about === "no-labels")
+    return "For a classifier, add a column of labels.\nTo train a language model: --recipe chat";
+  if (remedy.where) return `To leave those rows out: ${flag("where", remedy.where)}`;
   if (remedy.mergesLabels) return "To merge the spellings of each label: --merge-labels";
   if (remedy.maxLength) return `To read more of them: --max-length ${remedy.maxLength}`;
   if (remedy.model) return `To read more of them: --model ${remedy.model}`;

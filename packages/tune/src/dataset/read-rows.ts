@@ -5,6 +5,7 @@ import {
   type DataRecord,
   type Fields,
   imageIn,
+  placeIn,
   type ReadOptions,
   type Records,
   valueAt,
@@ -22,7 +23,7 @@ import {
 } from "./layout.ts";
 import { type DataSource, partsOf, type RecordPart } from "./parts.ts";
 import { type BadRow, dataError, excerpt, quoted } from "./problems.ts";
-import { type Question, Sample } from "./questions.ts";
+import { NO_LABELS, type Question, Sample } from "./questions.ts";
 import { columnsUsedBy, findColumn, findLayout, foldName, type InputSpec, type Layout } from "./roles.ts";
 import { labelOf, rowOf, type TextRow } from "./rows.ts";
 import { type Split, splitNamed } from "./splits.ts";
@@ -167,8 +168,7 @@ class RowReader {
       throw dataError("format", "The file has no JSON object.", "Check its format, and its extension.");
     let layout = layoutOf(records, head, options);
     const { column: filtered, holds } = conditionOf(options.where, records.columns);
-    const placeOf = (at: BadRow["at"]): BadRow["at"] =>
-      isNamed || records.unit ? `${records.unit ?? "line"} ${at}${isNamed ? ` of ${name}` : ""}` : at;
+    const placeOf = (at: BadRow["at"]): BadRow["at"] => placeIn(records, at, isNamed ? name : undefined);
     let unused: string[] = [];
     const toRow = ({ at: number, fields, isHidden }: DataRecord): GoodRow | BadRow | [] => {
       if (!holds(fields)) {
@@ -276,11 +276,14 @@ class RowReader {
       sheets: records.sheets,
       isPositional: records.isPositional,
       excluded: this.#excluded,
-      questions: this.#sample.questionsAbout(
-        unusedColumns.filter((name) => !ignored.includes(name)),
-        layout,
-        isLabelGuessed,
-      ),
+      questions: [
+        ...(kind === "text" && records.table && this.#options.kinds === undefined ? [NO_LABELS] : []),
+        ...this.#sample.questionsAbout(
+          unusedColumns.filter((name) => !ignored.includes(name)),
+          layout,
+          isLabelGuessed,
+        ),
+      ],
       texts: this.#sample.texts,
     };
   }

@@ -83,7 +83,7 @@ async function openByContent(file: DataFile, options: ReadOptions): Promise<Reco
   if (signature !== "PK\x03\x04" && signature !== "PK\x05\x06")
     return openTextFile(name, start, all, options);
   const { listZip, isWorkbook } = await import("./formats/zip.ts");
-  const entries = await listZip(await blobOf(content, all), options.encoding, file.onRead);
+  const entries = await listZip(name, await blobOf(content, all), options.encoding, file.onRead);
   if (isWorkbook(entries)) return (await import("./formats/workbook.ts")).openWorkbook(entries, options);
   refuseOtherArchive(entries.map(({ path }) => path));
   return folderOf(entries);

@@ -1,6 +1,8 @@
 /** A role's column may be a template that combines several, as in `{question}\n{options}`. */
 const PLACEHOLDER = /\{\{|\}\}|\\[n\\]|\{([^{}]+)\}/g;
-const ESCAPES: Readonly<Record<string, string>> = { "{{": "{", "}}": "}", "\\n": "\n", "\\\\": "\\" };
+/** A line ends at a line break or at `\n`, unless that is in a column's name. */
+const LINE = /((?:\{\{|\\\\|\{[^{}]+\}|(?!\\n)[^\n])*)(?:\\n|\n|$)/g;
+const ESCAPES: Readonly<Record<string, string>> = { "{{": "{", "}}": "}", "\\\\": "\\" };
 
 const placeholdersIn = (text: string): string[] =>
   [...text.matchAll(PLACEHOLDER)].flatMap(([, column]) => column ?? []);
@@ -12,10 +14,21 @@ export const isTemplate = (column: string): boolean =>
 export const columnsIn = (column: string): string[] =>
   isTemplate(column) ? placeholdersIn(column) : [column];
 
-export const fillTemplate = (template: string, textIn: (column: string) => string): string =>
-  template.replace(PLACEHOLDER, (whole, column?: string) =>
-    column === undefined ? (ESCAPES[whole] as string) : textIn(column),
-  );
+/** Leaves out each line whose columns are all empty, so that no row gets a caption without its value. */
+export function fillTemplate(template: string, textIn: (column: string) => string): string {
+  return [...template.matchAll(LINE)]
+    .filter(([whole]) => whole !== "")
+    .flatMap(([, line = ""]) => {
+      const values: string[] = [];
+      const filled = line.replace(PLACEHOLDER, (whole, column?: string) => {
+        if (column === undefined) return ESCAPES[whole] as string;
+        values.push(textIn(column));
+        return values.at(-1) as string;
+      });
+      return values.length > 0 && values.join("").trim() === "" ? [] : filled;
+    })
+    .join("\n");
+}
 
 /** Appends columns to a column or a template. Several get their names, so that the model can tell them apart. */
 export function templateWith(column: string, more: readonly string[]): string {

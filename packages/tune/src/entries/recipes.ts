@@ -15,6 +15,7 @@ export {
   describePredictScores,
   type PredictReport,
   parsePredictReport,
+  predictionsFileName,
   predictWarningsOf,
 } from "../recipes/prediction-report.ts";
 export {

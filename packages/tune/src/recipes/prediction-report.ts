@@ -1,5 +1,5 @@
 /** Reads the report of predict.py. It comes from a provider, so nothing in it is taken on trust. */
-import { counted } from "../dataset/problems.ts";
+import { counted, excerpt } from "../dataset/problems.ts";
 import { countsIn } from "./follow-up-report.ts";
 
 const COUNTS = ["predicted", "skipped", "truncated", "unfinished", "escaped"] as const;
@@ -7,6 +7,8 @@ const MARKED = " The last column marks such rows.";
 
 /** Counts of rows, except that `escaped` counts the cells that got an apostrophe in the CSV file. */
 export interface PredictReport extends Readonly<Record<(typeof COUNTS)[number], number>> {
+  /** The name of the file that was read. A folder has none. */
+  readonly file?: string;
   /** On the rows that have a true label. */
   readonly scores?: { readonly rows: number; readonly accuracy: number; readonly macroF1: number };
 }
@@ -17,10 +19,22 @@ export function parsePredictReport(text: string): PredictReport | undefined {
     const counts = countsIn(report, COUNTS);
     const { rows, accuracy, macro_f1: macroF1 } = report.scores ?? {};
     const isScored = Number.isSafeInteger(rows) && [accuracy, macroF1].every(Number.isFinite);
-    return counts && isScored ? { ...counts, scores: { rows, accuracy, macroF1 } } : counts;
+    return (
+      counts && {
+        ...counts,
+        ...(typeof report.file === "string" && { file: excerpt(report.file, 200) }),
+        ...(isScored && { scores: { rows, accuracy, macroF1 } }),
+      }
+    );
   } catch {
     return undefined;
   }
+}
+
+/** Names a download of the CSV file after the file that was read, or else after its run. */
+export function predictionsFileName({ file = "" }: PredictReport, runName: string): string {
+  const stem = file.replace(/(\.\w+)?(\.gz)?$/i, "").replace(/[/\\:*?"<>|]/g, "_");
+  return stem ? `${stem}-predictions.csv` : `${runName}.csv`;
 }
 
 export function describePredictScores({ scores }: PredictReport): string | undefined {

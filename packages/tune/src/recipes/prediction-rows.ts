@@ -9,7 +9,7 @@ import {
   cellText,
   type Fields,
   imageIn,
-  isBlank,
+  placeIn,
   type ReadOptions,
   type RecordFacts,
 } from "../dataset/fields.ts";
@@ -18,7 +18,15 @@ import { hashOf } from "../dataset/hash.ts";
 import { keyOf, parseKeys } from "../dataset/hold-out.ts";
 import { openInputs, type SeekableFile } from "../dataset/inputs.ts";
 import { foldLabel } from "../dataset/labels.ts";
-import { type BadRow, counted, dataError, describeBadRow, quoted, quotedList } from "../dataset/problems.ts";
+import {
+  type BadRow,
+  counted,
+  dataError,
+  describeBadRow,
+  describePlace,
+  quoted,
+  quotedList,
+} from "../dataset/problems.ts";
 import { type DataFolder, isDataFile, openFile } from "../dataset/records.ts";
 import type { Columns } from "../dataset/roles.ts";
 import { labelOf, type ModelInput } from "../dataset/rows.ts";
@@ -26,7 +34,8 @@ import { addedColumnsOf, runnersUpOf } from "./prediction-columns.ts";
 import { type TunedRun, withSystemMessage } from "./tuned-run.ts";
 
 const LISTED_ROWS = 5;
-const DECIMAL_COMMA = /^\s*[-+]?[\d.]+,\d+\s*[%€]?\s*$/;
+/** Three digits after a mark may as well be thousands. */
+const DECIMAL_NUMBER = /^[\s(+\p{Sc}-]*(?:\d{1,3}(?:[.,'’\s]\d{3})+|\d+)([.,])(?!\d{3}\b)\d+[\s)%\p{Sc}]*$/u;
 
 export type PredictionSource = SeekableFile | DataFolder;
 
@@ -164,13 +173,13 @@ class Originals {
   /** The columns with images, which a text file cannot hold. */
   readonly binary = new Set<string>();
   #width = 0;
-  #hasDecimalComma = false;
+  readonly #decimalMarks = new Set<string | undefined>();
 
   add({ cells, fields = {} }: Item, named: number): object {
     if (cells !== undefined) {
-      const width = Math.max(named, cells.findLastIndex((cell) => !isBlank(cell)) + 1);
+      const width = Math.max(named, cells.findLastIndex(Boolean) + 1);
       this.#width = Math.max(this.#width, width);
-      this.#hasDecimalComma ||= cells.some((cell) => DECIMAL_COMMA.test(cell));
+      for (const cell of cells) this.#decimalMarks.add(DECIMAL_NUMBER.exec(cell)?.[1]);
       return { cells: cells.slice(0, width) };
     }
     const entries = Object.entries(fields).map(([name, value]) => {
@@ -193,12 +202,14 @@ class Originals {
       (_, at) => named[at] ?? `(${at + 1})`,
     );
     const separator = table?.separator ?? ",";
+    // Spreadsheets write semicolons where the comma is the decimal mark.
+    const hasCommas = this.#decimalMarks.has(",") || (separator === ";" && !this.#decimalMarks.has("."));
     return {
       columns,
       above: table?.above ?? [],
       header: table ? (table.header?.slice(0, columns.length) ?? null) : columns,
       separator,
-      decimalMark: separator !== "," && this.#hasDecimalComma ? "," : ".",
+      decimalMark: separator !== "," && hasCommas ? "," : ".",
     };
   }
 }
@@ -227,11 +238,11 @@ export async function writePredictionRows(
 
   const workOf = async (item: Item): Promise<object> => {
     if (item.isFiller) return { isFiller: true };
+    const at = placeIn(items, item.at);
     if ("problem" in item) {
-      (item.fields ? unusable : unreadable).add(item);
+      (item.fields ? unusable : unreadable).add({ at, problem: item.problem });
       return {};
     }
-    const { at } = item;
     const label = item.label && labels.add(at, item.label);
     if ("input" in item) {
       const input = withSystemMessage(item.input, tuned.system);
@@ -239,7 +250,7 @@ export async function writePredictionRows(
       return { input, ...truthOf(label, () => keyOf(input)) };
     }
     const { image } = item;
-    example ??= { text: typeof at === "string" ? at : `the image in row ${at}` };
+    example ??= { text: typeof item.at === "string" ? item.at : `the image in ${describePlace(at)}` };
     await append("data/images.bin", image);
     offset += image.length;
     const hash = hashOf(image);
@@ -281,7 +292,10 @@ export async function writePredictionRows(
   // A column in which no value is one of the model's labels holds something else.
   const isScored = labels.known > 0;
   const added = addedColumnsOf(tuned, table.columns, { runnersUp, isScored });
-  await append("data/table.json", lineOf({ ...table, ...added, rows }));
+  await append(
+    "data/table.json",
+    lineOf({ ...table, ...added, rows, file: "name" in source ? source.name : undefined }),
+  );
   const { format, sheet, sheets, used, candidates = [] } = items;
   const { binary } = originals;
   return {

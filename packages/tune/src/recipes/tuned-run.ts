@@ -14,7 +14,7 @@ export const TUNED_FILES: readonly string[] = [
 ];
 export const MAX_TUNED_FILE_BYTES = 64 * 2 ** 20;
 
-export interface Reading extends Pick<ReadOptions, "encoding" | "sheet" | "format"> {
+export interface Reading extends Pick<ReadOptions, "sheet" | "format"> {
   /** The file's columns. */
   readonly names: readonly string[];
   /** The file had no header. */
@@ -52,8 +52,7 @@ export function parsed(text = "") {
 
 const textsIn = (list: unknown): string[] => (Array.isArray(list) ? list.map(String) : []);
 
-const readingIn = ({ encoding, sheet, format, names, isPositional }: Record<string, unknown>): Reading => ({
-  encoding: typeof encoding === "string" ? encoding : undefined,
+const readingIn = ({ sheet, format, names, isPositional }: Record<string, unknown>): Reading => ({
   sheet: typeof sheet === "string" ? sheet : undefined,
   format: FILE_FORMATS.find((known) => known === format),
   names: textsIn(names),

@@ -114,7 +114,7 @@ describe("a text file", () => {
     );
     const data = await check(source);
     assert.deepEqual([data.rows.bad, data.manifest.labels], [errors.length, ["#fun", "N/A"]]);
-    assert.match(String(objectionTo(data)), /line 2: the label is the spreadsheet error "#N\/A"/);
+    assert.match(String(objectionTo(data)), /row 2: the label is the spreadsheet error "#N\/A"/);
     assert.equal((await check(source, { columns: { text: "{text} {note}" } })).labels.length, 0);
   });
 
@@ -129,7 +129,7 @@ describe("a text file", () => {
     );
     assert.deepEqual(
       [data.unusedColumns, data.badRows],
-      [["3"], [{ at: 22, problem: "it has 4 cells, but the header has 3" }]],
+      [["3"], [{ at: "row 22", problem: "it has 4 cells, but the header has 3" }]],
     );
   });
 
@@ -160,7 +160,7 @@ describe("a text file", () => {
       ['6"', "c"],
     ]);
     const joined = await check(file("a.tsv", 'text\tlabel\n"Great\nbad"\tc'));
-    assert.match(String(joined.warnings), /^Line 2 .* lines into one row/);
+    assert.match(String(joined.warnings), /^Row 2 .* lines into one row/);
   });
 
   it("refuses a TSV of one column whose quotation marks may or may not join lines", async () => {
@@ -168,7 +168,7 @@ describe("a text file", () => {
     const [bad] = (await check(file("a.tsv", content))).badRows;
     assert.deepEqual(
       [bad?.at, bad?.problem],
-      [3, "quotation marks enclose 3 lines, which may be one row or 3"],
+      ["row 3", "quotation marks enclose 3 lines, which may be one row or 3"],
     );
     assert.deepEqual(await rowsIn(file("a.tsv", 'text\n"Great phone\nbad battery')), [
       ['"Great phone'],

@@ -62,25 +62,25 @@ describe("a table", () => {
       );
     });
 
-  it("has its bad rows named by line, and a stray quote spoils no other row", async () => {
+  it("has its bad rows named as a spreadsheet numbers them, and a stray quote spoils no other row", async () => {
     const data = await check(
       file("a.csv", `${clean}a,\na,b,c\n"open,NA\nfine,NA\n"also fine",NA\n"open,NA\nlast,NA`),
     );
     assert.deepEqual(
       data.badRows.map(({ at }) => at),
-      [27, 28, 29, 32],
+      ["row 25", "row 26", "row 27", "row 30"],
     );
     assert.equal(data.train.length + data.test.length, rows.length + 3);
-    assert.match(String(objectionTo(data)), /line 27: the label is empty\nline 28: it has 3 cells/);
+    assert.match(String(objectionTo(data)), /row 25: the label is empty\nrow 26: it has 3 cells/);
     assert.equal(objectionTo(data, true), undefined);
   });
 
-  it("counts lines across chunks, wherever those end", async () => {
+  it("counts rows across chunks, wherever those end", async () => {
     for (const shift of times(6, (n) => n)) {
       const data = await check(
         file("a.csv", `text,label\r\n${"x".repeat(2 ** 18 - 20 + shift)}€,a\r\nb,\r\n`),
       );
-      assert.deepEqual(data.badRows, [{ at: 3, problem: "the label is empty" }]);
+      assert.deepEqual(data.badRows, [{ at: "row 3", problem: "the label is empty" }]);
     }
   });
 
@@ -97,19 +97,19 @@ describe("a table", () => {
 
   it("warns of quotation marks that stay in a cell", async () => {
     const spaced = await check(file("a.csv", 'text, label\n"x", "a"\n"y", "b"'));
-    assert.match(String(spaced.warnings), /^Line 2 has a space before a quotation mark(?!.*Line 3)/);
+    assert.match(String(spaced.warnings), /^Row 2 has a space before a quotation mark(?!.*Row 3)/);
   });
 
   it("keeps labels that differ in case apart, with a warning", async () => {
     assert.match(
       String((await check(file("a.csv", `${clean}x,na`))).warnings),
-      /look alike.*"NA" \(first in line 2\), "na" \(line 27\)/,
+      /look alike.*"NA" \(first in row 2\), "na" \(row 25\)/,
     );
   });
 
-  it("keeps rare labels, and names their lines", async () => {
+  it("keeps rare labels, and names their rows", async () => {
     const { warnings, labels } = await check(file("a.csv", `${clean}x,odd\n\ny,odd`));
-    assert.match(String(warnings), /"odd" \(lines 27, 29\), "null" \(line 4\)/);
+    assert.match(String(warnings), /"odd" \(row 25, row 27\), "null" \(row 4\)/);
     assert.equal(labels.length, 4);
   });
 
@@ -133,7 +133,7 @@ describe("a table", () => {
         /unclear which columns.* "text", "Te\?am"/,
       ],
       [file("a.csv", "text,label,label\na,b,c"), /two columns "label"/],
-      [file("a.xlsx", "PK\x03\x04"), /ZIP archive cannot be read/],
+      [file("a.xlsx", "PK\x03\x04"), /workbook is cut off or damaged/],
       [file("a.json", "[1, 2]"), /no list of objects/],
       [file("a.txt", "x".repeat(5e6)), /Line 1 has more than/],
       [file("a.csv", ""), /empty/],

@@ -142,7 +142,7 @@ describe("a table without a header", () => {
     const bare = await check(file("a.csv", table), { columns });
     const headed = await check(file("a.csv", `Kind,Title,Mail\n${table}`), { columns });
     assert.deepEqual([bare.rows.training + bare.rows.heldOut, headed.digest], [30, bare.digest]);
-    assert.match(String(headed.warnings), /Line 1 looks like a header/);
+    assert.match(String(headed.warnings), /Row 1 looks like a header/);
   });
 });
 
@@ -219,7 +219,7 @@ describe("the user's own test rows", () => {
   it("are left out of the training rows, and their faults name their file", async () => {
     const data = await check(jsonl(...rows("a", 20)), { test: file("b.csv", `${csv("a", 2)}c,new\n,none`) });
     assert.match(String(data.warnings), /Leaving out 2 training rows.*cannot be learned: "c"/);
-    assert.match(String(objectionTo(data)), /line 5 of b\.csv: the label is empty/);
+    assert.match(String(objectionTo(data)), /row 5 of b\.csv: the label is empty/);
     await assert.rejects(
       check(jsonl(...rows("a", 20)), { test: file("b.csv", "text\nx") }),
       /b\.csv: There is no column "label"/,

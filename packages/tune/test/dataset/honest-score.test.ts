@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { exampleOf } from "../../src/dataset/example.ts";
 import { objectionTo } from "../../src/dataset/objections.ts";
 import { percentOver } from "../../src/dataset/tokens.ts";
-import { check, jsonl, times } from "./checked.ts";
+import { check, file, jsonl, times } from "./checked.ts";
 
 const review = (n: number) => ({ text: `Review ${n}`, label: n % 2 ? "good" : "bad" });
 const reviews = (from: number, count: number) => times(count, (n) => review(from + n));
@@ -40,7 +40,7 @@ describe("labels that differ only in case", () => {
     assert.deepEqual([asked(few), asked(many)], [[], ["similar-labels"]]);
     assert.match(
       String(few.warnings),
-      /^These labels look alike.*"good" \(first in line 2\), "Good" \(lines 401, /,
+      /^These labels look alike.*"good" \(first in line 2\), "Good" \(line 401, /,
     );
   });
 
@@ -50,6 +50,46 @@ describe("labels that differ only in case", () => {
     assert.deepEqual([manifest.labels, warnings], [["good", "bad"], []]);
     assert.ok([...train, ...test].every(({ label }) => manifest.labels.includes(label)));
   });
+});
+
+describe("a label that marks a missing value", () => {
+  const withLabels = (...labels: string[]) =>
+    jsonl(...reviews(0, 40), ...labels.map((label, n) => ({ text: `Other ${n}`, label })));
+
+  it("is a question, whose remedy leaves its rows out", async () => {
+    for (const mark of ["NULL", "\\N", "nan", "<NA>", "(null)", "None"]) {
+      const source = withLabels(mark, mark);
+      const data = await check(source);
+      assert.deepEqual(asked(data), ["missing-labels"]);
+      const { manifest, excluded, questions } = await check(source, data.questions[0]?.remedy);
+      assert.deepEqual([manifest.labels.toSorted(), excluded, questions], [["bad", "good"], 2, []]);
+    }
+  });
+
+  it("has no remedy that would leave other marks in, or replace the user's condition", async () => {
+    for (const data of [
+      await check(withLabels("NULL", "nan")),
+      await check(withLabels("NULL"), { where: "text!=a" }),
+    ])
+      assert.deepEqual([asked(data), data.questions[0]?.remedy], [["missing-labels"], undefined]);
+  });
+
+  it("is none if people choose that word too, or if the earlier model has learned it", async () => {
+    assert.deepEqual(asked(await check(withLabels("NA", "none", "neutral"))), []);
+    assert.deepEqual(
+      asked(await check(withLabels("NULL"), { earlier: { labels: ["good", "bad", "NULL"] } })),
+      [],
+    );
+  });
+});
+
+it("a table of texts without labels is a question, unless the user has chosen a language model", async () => {
+  const texts = times(20, (n) => `My order ${n} is late`);
+  const table = file("a.csv", ["text", ...texts].join("\n"));
+  assert.deepEqual(asked(await check(table)), ["no-labels"]);
+  assert.deepEqual(asked(await check(table, { kinds: ["chat", "text"] })), []);
+  for (const corpus of [file("a.txt", texts.join("\n")), jsonl(...texts.map((text) => ({ text })))])
+    assert.deepEqual(asked(await check(corpus)), []);
 });
 
 describe("two labels for one input", () => {

@@ -178,6 +178,17 @@ describe("an unsupported task is named", () => {
   });
 });
 
+it("a template omits each line whose columns are all empty, and nothing else", async () => {
+  const source = jsonl({ a: "1", b: " ", c: null, "d\ne": "4", label: "x" });
+  for (const [template, text] of [
+    ["A: {a}\\nB: {b}\nC: {c}\\nEnd", "A: 1\nEnd"],
+    ["{b}, {c}\\n{a}, {b}!", "1,  !"],
+    ["{a}\\n\\n{d\ne}", "1\n\n4"],
+    ["{{b}}\\\\n{a}", "{b}\\n1"],
+  ])
+    assert.deepEqual((await check(source, { columns: { text: template } })).preview, [{ text, label: "x" }]);
+});
+
 it("the language is observed in the text", async () => {
   for (const [language, texts] of [
     ["en", ["I was charged twice for the kettle", "My lamp has not arrived yet"]],

@@ -46,6 +46,27 @@ describe("a question lists its candidates with their values", () => {
   });
 });
 
+describe("the hint offers the main text column alone", () => {
+  const text = (n: number): string => `Please bring the kettle back on day ${n}`;
+
+  it("if a few texts spill into columns without a name, which then change no other row", async () => {
+    const rest = `${"and then much more of the same ".repeat(3)},and the end`;
+    const rows = times(30, (n) => `${n % 2 ? "ham" : "spam"},${text(n)},${n === 7 ? rest : ","}`);
+    const source = file("a.csv", ["v1,v2,,", ...rows].join("\n"));
+    assert.match(String((await errorFor(source)).hint), /classifier: --text v2 --label v1\n/);
+    const { questions } = await check(source, { columns: { text: "v2", label: "v1" } });
+    const joined = await check(source, { columns: { label: "v1", ...questions[0]?.remedy?.columns } });
+    assert.deepEqual([joined.preview[0], joined.warnings], [{ text: text(0), label: "spam" }, []]);
+    assert.match(JSON.stringify([joined.train, joined.test]), /day 7\\n3: and then.*\\n4: and the end/);
+  });
+
+  it("if a shorter column of words comes first", async () => {
+    const towns = times(30, (n) => `North ${"abcdef"[n % 6]}ville ${"uvwxy"[n % 5]}shire`);
+    const source = jsonl(...towns.map((home, n) => ({ home, post: text(n), mood: "ab"[n % 2] })));
+    assert.match(String((await errorFor(source)).hint), /classifier: --text post --label mood\n/);
+  });
+});
+
 describe("an archive of images", () => {
   const photos = (cats: string): Record<string, Uint8Array> =>
     Object.fromEntries(

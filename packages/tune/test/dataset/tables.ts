@@ -61,6 +61,27 @@ export const workbookOf = (sheet: string, more: Record<string, string> = {}): Pr
     ...more,
   });
 
+/** `format` is a number format's code, or the number of a built-in one. */
+export type FormattedCell = string | { readonly value: string | number; readonly format: string | number };
+
+export function formattedWorkbookOf(rows: readonly (readonly FormattedCell[])[]): Promise<Uint8Array> {
+  const codes: string[] = [];
+  const styles: string[] = [];
+  const xmlOf = (cell: FormattedCell): string => {
+    const { value, format } = typeof cell === "string" ? { value: cell, format: 0 } : cell;
+    const id = typeof format === "number" ? format : 200 + codes.length;
+    if (typeof format === "string") codes.push(`<numFmt numFmtId="${id}" formatCode='${format}'/>`);
+    const style = styles.push(`<xf numFmtId="${id}"/>`) - 1;
+    return typeof value === "number"
+      ? `<c s="${style}"><v>${value}</v></c>`
+      : `<c s="${style}" t="inlineStr"><is><t>${value}</t></is></c>`;
+  };
+  const sheet = rows.map((row) => `<row>${row.map(xmlOf).join("")}</row>`).join("");
+  return workbookOf(sheet, {
+    "xl/styles.xml": `<styleSheet>${codes.join("")}<cellXfs>${styles.join("")}</cellXfs></styleSheet>`,
+  });
+}
+
 /** Leaves out empty cells and rows, as Excel does. */
 function xlsxOf({ header, rows }: Table): Promise<Uint8Array> {
   const texts: string[] = [];

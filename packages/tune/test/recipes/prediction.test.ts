@@ -7,7 +7,11 @@ import * as fc from "fast-check";
 import Papa from "papaparse";
 import { choicesIn } from "../../src/dataset/candidates.ts";
 import type { SeekableFile } from "../../src/dataset/inputs.ts";
-import { describePredictScores, parsePredictReport } from "../../src/recipes/prediction-report.ts";
+import {
+  describePredictScores,
+  parsePredictReport,
+  predictionsFileName,
+} from "../../src/recipes/prediction-report.ts";
 import { file } from "../dataset/checked.ts";
 import { tables, WRITERS, workbookOf } from "../dataset/tables.ts";
 import { stage, tunedOn, tunedWith } from "./tuned-runs.ts";
@@ -65,7 +69,7 @@ describe("the result of a prediction", () => {
       `009;${"Smoke! ".repeat(9)};+49 30 1234;a,=1+1`,
     ];
     const { rows, predict } = await stage(classifier, file("new.csv", `${lines.join("\r\n")}\r\n`));
-    assert.match(rows.warnings.join(), /1 row will stay without a prediction:\nline 8: the text is empty$/);
+    assert.match(rows.warnings.join(), /1 row will stay without a prediction:\nrow 7: the text is empty$/);
     const { csv, records, report } = predict();
     const added = ";Billing;0,7000;Repair;0,2500;";
     assert.deepEqual(linesOf(csv), [
@@ -83,8 +87,41 @@ describe("the result of a prediction", () => {
       ...{ prediction_2: "Billing", confidence: 0.7, cut: null },
       scores: { Billing: 0.7, Repair: 0.25, Shipping: 0.05 },
     });
-    const counts = { predicted: 2, skipped: 1, truncated: 1, unfinished: 0, escaped: 2 };
+    const counts = { predicted: 2, skipped: 1, truncated: 1, unfinished: 0, escaped: 2, file: "new.csv" };
     assert.deepEqual(parsePredictReport(report), counts);
+  });
+
+  it("has confidences with the decimal mark of the file's numbers, or else of its separator", async () => {
+    for (const [separator, amount, confidence] of [
+      [";", "7", "0,7000"],
+      [";", "1.234", "0,7000"],
+      [";", "01.06.2026", "0,7000"],
+      [";", "$1,234.50", "0.7000"],
+      ["\t", "7", "0.7000"],
+      ["\t", "1.234,50 €", "0,7000"],
+    ] as const) {
+      const source = file("new.csv", `Message${separator}Amount\nLate${separator}${amount}\n`);
+      assert.equal(
+        linesOf((await stage(classifier, source)).predict().csv)[1]?.split(separator)[3],
+        confidence,
+        amount,
+      );
+    }
+  });
+
+  it("is downloaded under the name of the file that was read, which a provider cannot make a path or a program", async () => {
+    const { report } = (await stage(classifier, file("June 1.2.csv", "Message\naa\n"))).predict();
+    const nameOf = (more: object): string =>
+      predictionsFileName(
+        parsePredictReport(JSON.stringify({ ...JSON.parse(report), ...more })) ?? assert.fail(),
+        "a-predict",
+      );
+    assert.deepEqual([{}, { file: "b.jsonl.gz" }, { file: "../a\u202e.exe" }, { file: null }].map(nameOf), [
+      "June 1.2-predictions.csv",
+      "b-predictions.csv",
+      ".._a_-predictions.csv",
+      "a-predict.csv",
+    ]);
   });
 
   it("keeps the empty cells and lines of a single column", async () => {
@@ -110,7 +147,7 @@ describe("the result of a prediction", () => {
 
   it("keeps a row that cannot be read in its place, once the user has agreed", async () => {
     const ragged = file("new.csv", "No,Message\n1,aa\n2,b,b\n3,cc\n4,dd\n5,ee\n");
-    await assert.rejects(stage(classifier, ragged), /1 row cannot be read:\nline 3/);
+    await assert.rejects(stage(classifier, ragged), /1 row cannot be read:\nrow 3/);
     const { csv } = (await stage(classifier, ragged, { skipBadRows: true, runnersUp: 0 })).predict();
     assert.deepEqual(linesOf(csv).slice(0, 4), [
       "No,Message,,prediction,confidence,cut",
@@ -159,7 +196,7 @@ describe("the result of a prediction", () => {
       "Message,Team,Other\na,billing,x\nb,Repair,x\nc,,x\nd,#N/A,x\ne,Sales,x\n,Repair,x\n",
     );
     const { rows, predict } = await stage(classifier, source);
-    assert.match(rows.warnings.join(), /1 row will count as wrong.*\nline 6: "Sales"/);
+    assert.match(rows.warnings.join(), /1 row will count as wrong.*\nrow 6: "Sales"/);
     const { records, report } = predict();
     assert.deepEqual(
       records.map(({ correct }) => correct),
@@ -232,16 +269,45 @@ describe("a new file is read", () => {
     return true;
   };
 
-  it("in the training's encoding, unless it is Unicode or the user names another", async () => {
+  it("in Unicode or the encoding that the user names, and never in the training's", async () => {
     const tuned = await tunedOn(file("old.csv", latin1(`text;label\n${tickets(";")}`)), {
       encoding: "windows-1252",
     });
-    const text = `text\n${`${"plain words ".repeat(99)}\n`.repeat(500)}café\n`;
-    for (const content of [latin1(text), text, Buffer.from(`\ufeff${text}`, "utf16le")])
-      assert.equal((await textsOf(tuned, file("new.csv", content))).at(-1), "café");
-    const short = file("new.csv", latin1("text\ncafé\n"));
-    assert.deepEqual(await textsOf(tuned, short, { encoding: "windows-1251" }), ["cafй"]);
-    await assert.rejects(stage(classifier, short), /Line 2 is not text/);
+    const text = `text\n${`${"plain words ".repeat(99)}\n`.repeat(500)}Müller\n`;
+    for (const content of [text, Buffer.from(`\ufeff${text}`, "utf16le")])
+      assert.equal((await textsOf(tuned, file("new.csv", content))).at(-1), "Müller");
+    const mac = file("new.csv", latin1(text.replace("ü", "\x9f")));
+    await assert.rejects(stage(tuned, mac), {
+      message: /Line 502 is not text/,
+      hint: /--encoding windows-1252: "MŸller"\n {2}--encoding macintosh: "Müller"/,
+    });
+    // A byte order mark outranks a name that was right for last month's file.
+    for (const source of [mac, file("new.csv", `\ufeff${text}`)])
+      assert.equal((await textsOf(tuned, source, { encoding: "macintosh" })).at(-1), "Müller");
+  });
+
+  it("with a header only if that has a known name, and follows no row of data", async () => {
+    const texts = "Where is my parcel\nI paid twice\n";
+    const named = texts.replaceAll("\n", ",Anna\n");
+    for (const [content, options, row, count] of [
+      [`Broken\n${texts}`, {}, 1, 3],
+      ["Broken\n", {}, 1, 1],
+      [`${texts}Message\n${texts}`, {}, 3, 5],
+      [`Broken,Ben\n${named}`, { columns: { text: "1" } }, 1, 3],
+    ] as const) {
+      const source = file("new.csv", content);
+      await assert.rejects(stage(classifier, source, options), new RegExp(`whether row ${row} is a header`));
+      const all = await textsOf(classifier, source, { ...options, format: "headerless" });
+      assert.equal(all.filter(Boolean).length, count);
+    }
+    for (const [start, options] of [
+      ["Message", {}],
+      ["June\n\nMessage", {}],
+      ["Comment", {}],
+      ["Broken", { format: "table" }],
+      ["Broken", { columns: { text: "Broken" } }],
+    ] as const)
+      assert.equal((await textsOf(classifier, file("new.csv", `${start}\n${texts}`), options)).length, 2);
   });
 
   it("from the training's sheet, or else from the one that the user chooses", async () => {
@@ -270,7 +336,8 @@ describe("a new file is read", () => {
       const source = file("new.csv", header + numbered);
       const candidates = [`${names[0]}: T-1001`, `${names[1]}: Where is my parcel 1?`];
       await assert.rejects(stage(tuned, source), asks("columns", candidates));
-      assert.equal((await textsOf(tuned, source, { columns: { text: "2" } }))[0], "Where is my parcel 1?");
+      const chosen = { columns: { text: header ? "Request" : "2" } };
+      assert.equal((await textsOf(tuned, source, chosen))[0], "Where is my parcel 1?");
     }
   });
 

@@ -30,7 +30,10 @@ export function tunedWith(kind: DataKind, dataset?: object, heldOut: readonly ob
   ]);
   return tunedRunOf(
     { id: "0x1", name: "support" },
-    { env: { MODEL: "org/base" } } as unknown as TaskSpec,
+    {
+      env: { MODEL: "org/base" },
+      resources: { gpus: 0, vCpus: 1, memoryMiB: 1_024, storageMiB: 1_024 },
+    } as unknown as TaskSpec,
     texts,
   );
 }
@@ -49,31 +52,37 @@ export async function tunedOn(file: DataFile, options: DataOptions = {}): Promis
 const CLASSIFIER = `{"prediction": "Billing", "scores": {"Billing": 0.7, "Repair": 0.25, "Shipping": 0.05},
   "flags": ["truncated"] * (len(row.get("text", "")) > 40)}`;
 
+const linesIn = (text: string) =>
+  text
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
+
+/** Runs the pod's side in a folder that has its `data`. `answer` is a Python expression of `row`. */
+export function predictIn(folder: string, answer = CLASSIFIER) {
+  mkdirSync(join(folder, "output"), { recursive: true });
+  const read = (name: string): string => readFileSync(join(folder, "output", name), "utf8");
+  const code = `from predictions import *\nanswer_all(lambda rows: [${answer} for row in rows], 2)\nwrite_result()`;
+  const own = { PYTHONPATH: RECIPES, PYTHONUTF8: "1", DATA_VERSION: "1" };
+  const env = { ...process.env, ...own, DEKUPER_OUTPUT_DIR: "output", CHECKPOINT_DIR: "checkpoints" };
+  return {
+    log: execFileSync("python3", ["-B", "-c", code], { cwd: folder, encoding: "utf8", env }),
+    csv: read("predictions.csv"),
+    records: linesIn(read("predictions.jsonl")),
+    report: read("predict.json"),
+  };
+}
+
 export async function stage(
   tuned: TunedRun,
   source: PredictionSource,
   options: Partial<PredictionOptions> = {},
 ) {
   const folder = scratchFolder();
-  for (const name of ["data", "output"]) mkdirSync(join(folder, name));
+  mkdirSync(join(folder, "data"));
   const append = (path: string, content: string | Uint8Array) => appendFileSync(join(folder, path), content);
   const rows = await writePredictionRows(source, tuned, { append, ...options });
   const read = (path: string): string => readFileSync(join(folder, path), "utf8");
-  const linesOf = (path: string) =>
-    read(path)
-      .split("\n")
-      .slice(0, -1)
-      .map((line) => JSON.parse(line));
-  /** Runs the pod's side. `answer` is a Python expression of `row`. */
-  const predict = (answer = CLASSIFIER) => {
-    const code = `from predictions import *\nanswer_all(lambda rows: [${answer} for row in rows], 2)\nwrite_result()`;
-    const env = { PATH: process.env.PATH, PYTHONPATH: RECIPES, PYTHONUTF8: "1", DATA_VERSION: "1" };
-    return {
-      log: execFileSync("python3", ["-B", "-c", code], { cwd: folder, encoding: "utf8", env }),
-      csv: read("output/predictions.csv"),
-      records: linesOf("output/predictions.jsonl"),
-      report: read("output/predict.json"),
-    };
-  };
-  return { folder, rows, read, predict, inputs: linesOf("data/rows.jsonl").map(({ input }) => input) };
+  const predict = (answer?: string) => predictIn(folder, answer);
+  return { folder, rows, read, predict, inputs: linesIn(read("data/rows.jsonl")).map(({ input }) => input) };
 }

@@ -33,10 +33,7 @@ export function tunedModelCommands(
         ["--messages <column>", "the column with whole conversations"],
         ["--label <column>", "the column with true labels, to score the model (default: as in the training)"],
         ["--sheet <name>", "the sheet of a workbook (default: as in the training)"],
-        [
-          "--encoding <name>",
-          "the file's encoding, such as windows-1252 (default: Unicode, or else as in the training)",
-        ],
+        ["--encoding <name>", "the file's encoding, such as windows-1252 (default: Unicode)"],
         ["--format <name>", "table, headerless or lines (default: judged by the content)"],
         ["--skip-bad-rows", "leave the rows that cannot be divided into columns without a prediction"],
         "Answers:",

@@ -1,6 +1,13 @@
 /** Finds a table's header among its first rows, or finds that it has none, and turns rows of cells into records. */
 import { contentOf, isNumber } from "../column-content.ts";
-import { type CellFault, type DataRecord, isBlank, type ReadOptions, type RecordFacts } from "../fields.ts";
+import {
+  type CellFault,
+  type DataRecord,
+  isBlank,
+  type ReadOptions,
+  type RecordFacts,
+  type TableFacts,
+} from "../fields.ts";
 import { type BadRow, counted, dataError, quoted } from "../problems.ts";
 import { chosenColumnsOf, columnsUsedBy, findColumn, findLayout, isPosition } from "../roles.ts";
 
@@ -10,10 +17,12 @@ const MAX_NAME_LENGTH = 40;
 export interface Cells {
   readonly at: number;
   readonly cells: readonly string[];
+  /** The cells as their owner sees them, if a model gets them in another form. */
+  readonly shown?: readonly string[] | undefined;
   /** By column. */
   readonly faults?: readonly (CellFault | undefined)[] | undefined;
   readonly isHidden?: boolean;
-  /** Continues a warning that begins with the line's number. */
+  /** Continues a warning that begins with the row's number. */
   readonly doubt?: string | undefined;
 }
 
@@ -36,7 +45,7 @@ export const trimmedRows = (records: readonly (Cells | BadRow)[]): Cells[] =>
 const headerAt = ({ at, cells }: Cells, titles: number): Header => ({
   at,
   names: cells,
-  warnings: titles > 0 ? [`The header is in line ${at}, so the text above it is ignored.`] : [],
+  warnings: titles > 0 ? [`The header is in row ${at}, so the text above it is ignored.`] : [],
 });
 
 /** Whether the first row is more like the rows below it than like their names. */
@@ -66,12 +75,12 @@ export function findHeader(
   if (options.format === "headerless") return undefined;
   const chosen = chosenColumnsOf(options);
   // Any row of data may have a cell "1".
-  if (chosen.length > 0 && chosen.every(isPosition)) return undefined;
+  const named = chosen.filter((name) => !isPosition(name));
+  if (chosen.length > 0 && named.length === 0) return undefined;
   const headers = rows.slice(0, MAX_TITLE_ROWS + 1).flatMap((row, titles) => {
     const { at, cells } = row;
     const layout = findLayout(cells, options);
-    if (chosen.length > 0 ? !chosen.every((name) => findColumn(cells, name)) : layout === undefined)
-      return [];
+    if (chosen.length > 0 ? !named.every((name) => findColumn(cells, name)) : layout === undefined) return [];
     // A title or a row of data may happen to have such words as "Review" or "question".
     const above = rows[titles - 1];
     const isBelowData =
@@ -83,11 +92,7 @@ export function findHeader(
   const header = headers.find(({ names }) => names.length > 1) ?? headers[0];
   const twice = header?.used.find((name) => header.names.indexOf(name) !== header.names.lastIndexOf(name));
   if (twice !== undefined)
-    throw dataError(
-      "format",
-      `Line ${header?.at} names two columns ${quoted(twice)}.`,
-      "Rename one of them.",
-    );
+    throw dataError("format", `Row ${header?.at} names two columns ${quoted(twice)}.`, "Rename one of them.");
   return header;
 }
 
@@ -107,7 +112,7 @@ export function headerByContent(rows: readonly Cells[], width: number, options: 
   return isByPosition && options.format === undefined
     ? {
         ...header,
-        warnings: [...header.warnings, `Line ${first.at} looks like a header, so it is not a row.`],
+        warnings: [...header.warnings, `Row ${first.at} looks like a header, so it is not a row.`],
       }
     : header;
 }
@@ -122,7 +127,11 @@ const columnName = (names: readonly string[], at: number, name = names[at] ?? ""
 /** `read` takes all rows in order, from the first of the file. Without a separator, they are those of a sheet. */
 export function cellReader(
   { at: start, end = start, names, warnings: first }: Header,
-  { format, separator }: { readonly format: string; readonly separator?: string },
+  {
+    format,
+    separator,
+    everyRow,
+  }: Pick<RecordFacts, "format"> & Pick<TableFacts, "separator"> & Pick<ReadOptions, "everyRow">,
 ): RecordFacts & { read(record: Cells | BadRow): DataRecord | BadRow | [] } {
   const columns = names.map((_, at) => columnName(names, at));
   const table = {
@@ -135,38 +144,40 @@ export function cellReader(
   const warnOnce = (at: number, what: string | undefined): void => {
     if (what === undefined || warned.has(what)) return;
     warned.add(what);
-    warnings.push(`Line ${at} ${what}.`);
+    warnings.push(`Row ${at} ${what}.`);
   };
   // A stray separator shifts the cells after it, so a row may be only as wide as the first. A sheet has none.
-  const fewest = separator ? names.length : 0;
+  const fewest = separator && !everyRow ? names.length : 0;
   let most = separator ? undefined : Number.POSITIVE_INFINITY;
   return {
     format: start > 0 ? format : `${format} without a header`,
     columns,
     isPositional: start === 0,
+    unit: "row",
     table,
     warnings,
     read(record) {
       const [at, cells = []] = [Number(record.at), record.cells];
+      const shown = ("shown" in record && record.shown) || cells;
       const width = widthOf(cells);
       if (at >= start && width > 0) most ??= Math.max(names.length, width > names.length ? 0 : cells.length);
-      if (at < start) table.above.push(cells);
-      if (at === start) table.header = cells;
+      if (at < start) table.above.push(shown);
+      if (at === start) table.header = shown;
       if (at <= start) return [];
       if ("problem" in record) return record;
       warnOnce(at, record.doubt);
       if (width > 0 && (cells.length < fewest || width > (most ?? 0))) {
         const expected = `${start > 0 ? "the header has" : "most rows have"} ${cells.length < fewest ? fewest : most}`;
-        return { at, cells, problem: `it has ${counted(cells.length, "cell")}, but ${expected}` };
+        return { at, cells: shown, problem: `it has ${counted(cells.length, "cell")}, but ${expected}` };
       }
       while (columns.length < width) columns.push(columnName(names, columns.length));
       const isHeader = start > 0 && names.every((name, column) => (cells[column] ?? "").trim() === name);
-      if (isHeader && at > end) warnOnce(at, "repeats the header, and all such lines are ignored");
+      if (isHeader && at > end) warnOnce(at, "repeats the header, and all such rows are ignored");
       const fields = Object.fromEntries(
         columns.map((name, column) => [name, record.faults?.[column] ?? cells[column] ?? ""]),
       );
-      if (width === 0 || isHeader || at <= end) return { at, fields, cells, isFiller: true };
-      return record.isHidden ? { at, fields, cells, isHidden: true } : { at, fields, cells };
+      if (width === 0 || isHeader || at <= end) return { at, fields, cells: shown, isFiller: true };
+      return { at, fields, cells: shown, ...(record.isHidden && { isHidden: true }) };
     },
   };
 }

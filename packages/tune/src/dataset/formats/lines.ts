@@ -2,6 +2,7 @@
 import { msg, onCommandLine } from "@dekuper/protocol";
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "viem";
+import { codePagesFor, encodingError } from "../encodings.ts";
 import type { TextFacts } from "../fields.ts";
 import { dataError, quoted } from "../problems.ts";
 
@@ -16,7 +17,8 @@ export type Bytes = Seekable | ReadableStream<Uint8Array>;
 /** In characters. It is far more than a model reads at once. */
 export const MAX_ROW_LENGTH = 4_000_000;
 const CHUNK_BYTES = 256 * 1024;
-const LINE_END = /\r{0,2}\n|\r/;
+export const LINE_END: RegExp = /\r{0,2}\n|\r/;
+const KEPT_LINE_END = new RegExp(`(${LINE_END.source})`);
 
 /** Yields chunks of one size, whatever sizes the source has. Only the last is shorter. */
 export async function* chunksOf(bytes: Bytes, onRead?: (bytes: number) => void): AsyncGenerator<Uint8Array> {
@@ -54,7 +56,8 @@ export function decoderFor(encoding: string): InstanceType<typeof TextDecoder> {
   }
 }
 
-const encodingOf = (start: Uint8Array, wanted?: string): string => wanted ?? getBOMEncoding(start) ?? "utf-8";
+/** A byte order mark comes first, as in the Encoding Standard. */
+const encodingOf = (start: Uint8Array, wanted?: string): string => getBOMEncoding(start) ?? wanted ?? "utf-8";
 
 /** `start` is a file's first chunk. */
 export function textFactsOf(start: Uint8Array, wanted: string | undefined): TextFacts {
@@ -70,7 +73,7 @@ const nulError = (line: number): Error =>
     msg`If it is text, save it as UTF-8, or name its encoding.${onCommandLine(" For example: --encoding utf-16le")}`,
   );
 
-/** Yields the text in pieces, with `\n` for every line ending. Throws `DATA_INVALID`. */
+/** Yields the text in pieces, none of which ends within a line ending. Throws `DATA_INVALID`. */
 export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: string): AsyncGenerator<string> {
   let decoder: ReturnType<typeof decoderFor> | undefined;
   let open = "";
@@ -88,10 +91,10 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
       const nul = isFirst ? lossy.slice(0, 1_000).indexOf("\0") : -1;
       if (nul >= 0) throw nulError(lossy.slice(0, nul).split(LINE_END).length);
       const line = count + (open + lossy.split("\ufffd", 1)[0]).split(LINE_END).length;
-      throw dataError(
-        "encoding",
+      throw encodingError(
         `Line ${line} is not text in the encoding ${decoder.encoding.toUpperCase()}.`,
-        msg`Save the file as UTF-8, or name its encoding.${onCommandLine(" For Excel in Western languages: --encoding windows-1252")}`,
+        "Save the file as UTF-8, or choose the encoding that fits its words",
+        codePagesFor(chunk),
       );
     }
     // A NUL further down spoils only its own row.
@@ -99,21 +102,29 @@ export async function* textOf(chunks: AsyncIterable<Uint8Array>, encoding?: stri
     // The next chunk may complete a line ending.
     open = (!isLast && /\r+$/.exec(text.slice(-2))?.[0]) || "";
     text = text.slice(0, text.length - open.length);
-    if (text.includes("\r")) text = text.split(LINE_END).join("\n");
-    for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
+    count += text.split(LINE_END).length - 1;
     yield text;
   }
 }
 
+export interface Line {
+  readonly text: string;
+  /** The line ending, which the last line may lack. */
+  readonly end: string;
+}
+
 /** Yields the lines in batches. Throws `DATA_INVALID`. */
-export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<string[]> {
+export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Line[]> {
   // Concatenated files have byte order marks in the middle.
   const withoutMark = (line: string): string => (line.startsWith("\ufeff") ? line.slice(1) : line);
   let rest = "";
   let count = 0;
   for await (const piece of pieces) {
-    const lines = (rest + piece).split("\n");
-    rest = lines.pop() ?? "";
+    const parts = (rest + piece).split(KEPT_LINE_END);
+    rest = parts.pop() ?? "";
+    const lines: Line[] = [];
+    for (let at = 0; at < parts.length; at += 2)
+      lines.push({ text: withoutMark(parts[at] ?? ""), end: parts[at + 1] ?? "" });
     count += lines.length;
     if (rest.length > MAX_ROW_LENGTH)
       throw dataError(
@@ -121,7 +132,7 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<st
         `Line ${count + 1} has more than ${MAX_ROW_LENGTH.toLocaleString("en")} characters.`,
         "Put each row or paragraph on a line of its own.",
       );
-    yield lines.map(withoutMark);
+    yield lines;
   }
-  if (rest !== "") yield [withoutMark(rest)];
+  if (rest !== "") yield [{ text: withoutMark(rest), end: "" }];
 }

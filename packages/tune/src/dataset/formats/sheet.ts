@@ -14,13 +14,21 @@ const BATCH_ROWS = 500;
 const MERGE = /<(?:\w+:)?mergeCell\s[^<>]*?ref=["']([A-Z]+)(\d+):([A-Z]+)(\d+)/g;
 const FAR_ROW = /<(?:\w+:)?row r=["'](\d{7,})/g;
 
-type Cell = string | CellFault;
+/** A model gets `text`, and a result has `shown`. */
+export interface Value {
+  readonly text: string;
+  readonly shown: string;
+}
+
+type Cell = Value | CellFault;
 
 /** What a sheet needs of its workbook. */
 export interface Book {
   /** The writer has asked for all formulas to be calculated when the workbook is opened. */
   readonly isUncalculated: boolean;
-  textIn(cell: Attributes, value: string): string;
+  valueIn(cell: Attributes, value: string): Value;
+  /** For a cell that holds its text itself. */
+  inlineValueIn(cell: Attributes, text: string): Value;
 }
 
 /** Rows count from 1, and columns from 0. Both ends are included. */
@@ -69,7 +77,8 @@ function mergeFiller(merges: readonly Merge[]): (row: Row) => void {
 const cellsOf = ({ at, isHidden, cells }: Row): Cells => ({
   at,
   isHidden,
-  cells: Array.from(cells, (cell) => (cell instanceof CellFault ? cell.text : (cell ?? ""))),
+  cells: Array.from(cells, (cell) => cell?.text ?? ""),
+  shown: Array.from(cells, (cell) => (cell instanceof CellFault ? cell.text : (cell?.shown ?? ""))),
   faults: cells.filter(Boolean).some((cell) => cell instanceof CellFault)
     ? cells.map((cell) => (cell instanceof CellFault ? cell : undefined))
     : undefined,
@@ -129,14 +138,14 @@ export class Sheet {
   }
 
   /** openpyxl saves a formula without a result, and XlsxWriter with 0 in its place. */
-  #cellOf(cell: Attributes, value: string, formula: string | undefined, column: number): Cell {
+  #cellOf(cell: Attributes, value: string, formula: string | undefined, column: number): Cell | undefined {
     if (cell.t === "e") return CellFault.ofError(value);
     if (formula !== undefined && cell.t !== "str") {
       if (value !== "" && value !== "0") this.#calculated.add(column);
       if (value === "" || (this.#book.isUncalculated && !this.#calculated.has(column)))
         return CellFault.ofFormula(formula);
     }
-    return value && this.#book.textIn(cell, value);
+    return value ? this.#book.valueIn(cell, value) : undefined;
   }
 
   #visitor(rows: Row[]): Visitor {
@@ -163,10 +172,13 @@ export class Sheet {
         else if (tag === "f") formula = text;
         else if (tag === "row") rows.push(row);
         else if (tag === "c") {
-          const shown = rich.take() || this.#cellOf(cell, value, formula, column);
-          if (shown === "") return;
+          const inline = rich.take();
+          const own = inline
+            ? this.#book.inlineValueIn(cell, inline)
+            : this.#cellOf(cell, value, formula, column);
+          if (!own?.text) return;
           if (column >= MAX_COLUMNS) throw tooLargeError(counted(MAX_COLUMNS, "column"), cell.r ?? "further");
-          row.cells[column] = shown;
+          row.cells[column] = own;
         } else rich.close(tag, text);
       },
     };

@@ -1,4 +1,4 @@
-/** Reads CSV and TSV. Papa Parse gets one record at a time, so a stray quote spoils only its own row, and lines can be counted. */
+/** Reads CSV and TSV. Papa Parse gets one record at a time, so a stray quote spoils only its own row. Rows are numbered as in a spreadsheet. */
 import Papa from "papaparse";
 import type { LineReader, ReadOptions } from "../fields.ts";
 import type { BadRow } from "../problems.ts";
@@ -66,7 +66,7 @@ function recordSplitter(delimiter: Separator, width = 0): (text: string | undefi
               ? { at, cells, ...ambiguityOf(open.length) }
               : { at, cells, doubt: doubtAbout(cells, delimiter, open.length) },
           );
-          [at, open, length] = [at + open.length, [], 0];
+          [at, open, length] = [at + 1, [], 0];
           continue;
         }
       }
@@ -163,9 +163,23 @@ export const guessedHeaderOf = ({ rows, width, separator }: Division, options: R
   separator,
 });
 
-export function tableReader(header: TableHeader): LineReader {
+export function tableReader(header: TableHeader, { everyRow }: ReadOptions): LineReader {
   const { separator } = header;
-  const { read, ...facts } = cellReader(header, { format: FORMATS[separator], separator });
+  const { read, ...facts } = cellReader(header, { format: FORMATS[separator], separator, everyRow });
   const split = recordSplitter(separator, header.names.length);
-  return { ...facts, read: (text) => split(text).flatMap(read) };
+  // A model gets `\n` for each line break, but a result has the file's own. These are the ends of the unread lines.
+  const ends: string[] = [];
+  const withOwnBreaks = (record: Cells | BadRow): Cells | BadRow => {
+    const shown = record.cells?.map((cell) => cell.replaceAll("\n", () => ends.shift() ?? "\n"));
+    ends.shift();
+    return { ...record, shown };
+  };
+  return {
+    ...facts,
+    read(text, _, end = "") {
+      if (!everyRow) return split(text).flatMap(read);
+      ends.push(end);
+      return split(text).map(withOwnBreaks).flatMap(read);
+    },
+  };
 }

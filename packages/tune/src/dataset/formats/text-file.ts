@@ -4,7 +4,7 @@ import { isBlank, type LineReader, type ReadOptions, type Records } from "../fie
 import { dataError, taggedWordsError } from "../problems.ts";
 import { chosenColumnsOf, findLayout } from "../roles.ts";
 import { jsonDocumentOf, jsonLinesReader, parseRecord } from "./json.ts";
-import { linesOf, MAX_ROW_LENGTH, textFactsOf, textOf } from "./lines.ts";
+import { LINE_END, linesOf, MAX_ROW_LENGTH, textFactsOf, textOf } from "./lines.ts";
 import { refuseMarkup, refuseOtherBytes } from "./other-kinds.ts";
 import { peek } from "./peek.ts";
 import {
@@ -50,7 +50,7 @@ async function readerFor(name: string, start: string, options: ReadOptions): Pro
     options,
   );
   if (header && (isTable || wantsTable || findLayout(header.names, options)?.kind !== "text"))
-    return table.tableReader(header);
+    return table.tableReader(header, options);
 
   const wantsLabels = kinds?.includes("labelled-text") !== false;
   // Some writers never quote a text that has the separator in it.
@@ -74,6 +74,7 @@ async function readerFor(name: string, start: string, options: ReadOptions): Pro
             ...guessed,
             warnings: ["A part of each line repeats, so the file is taken for a table with labels."],
           },
+      options,
     );
   if (!wantsTable && (/\.(md|markdown|rst)$/i.test(name) || isProse(head))) return proseReader(start.length);
   return lineReader(
@@ -92,9 +93,9 @@ export async function openTextFile(
   const text = textFactsOf(firstChunk, options.encoding);
   const { head, all } = await peek(textOf(chunks, options.encoding), (pieces) => {
     const read = pieces.join("");
-    return read.length > (read.split("\n", 40).length < 40 ? MAX_ROW_LENGTH : PROSE_HEAD_LENGTH);
+    return read.length > (read.split(LINE_END, 40).length < 40 ? MAX_ROW_LENGTH : PROSE_HEAD_LENGTH);
   });
-  const start = head.join("");
+  const start = head.join("").split(LINE_END).join("\n");
   if (isBlank(start)) throw dataError("too-few-rows", "The file is empty.", "Check its path.");
   if (!options.format) refuseMarkup(name, start);
   const [first = "", ...later] = start.trimStart().split("\n", 20);
@@ -111,7 +112,7 @@ export async function openTextFile(
   const { read, ...facts } = isJson ? jsonLinesReader() : await readerFor(name, start, options);
   async function* batches(): AsyncGenerator<ReturnType<typeof read>> {
     let line = 0;
-    for await (const lines of linesOf(all)) yield lines.flatMap((own) => read(own, ++line));
+    for await (const lines of linesOf(all)) yield lines.flatMap(({ text, end }) => read(text, ++line, end));
     yield read(undefined, line);
   }
   return { ...facts, text, batches: batches() };

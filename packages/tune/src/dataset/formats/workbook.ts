@@ -5,11 +5,11 @@ import type { DataRecord, ReadOptions, Records } from "../fields.ts";
 import { copyOf } from "../hold-out.ts";
 import { type BadRow, dataError, flag, quoted, quotedList } from "../problems.ts";
 import { foldName } from "../roles.ts";
-import { BUILT_IN_FORMATS, numberText } from "./cell-text.ts";
+import { BUILT_IN_FORMATS, numberText, shownNumber, shownText } from "./cell-text.ts";
 import { type Cells, cellReader, findHeader, headerByContent, trimmedRows } from "./header.ts";
 import { peek } from "./peek.ts";
-import { type Book, Sheet } from "./sheet.ts";
-import { isTrue, richText, unescaped, visitAll } from "./xml.ts";
+import { type Book, Sheet, type Value } from "./sheet.ts";
+import { type Attributes, isTrue, richText, unescaped, visitAll } from "./xml.ts";
 import type { ZipFile } from "./zip.ts";
 
 /** Cells refer to a table of all the workbook's texts, which must be in memory. */
@@ -78,13 +78,21 @@ async function sheetsIn(
   });
   const texts = await sharedTextsOf(fileAt("xl/sharedStrings.xml"));
   const patterns = await numberFormatsOf(fileAt("xl/styles.xml"));
+  const patternOf = ({ s: style = "0" }: Attributes): string | undefined => patterns[Number(style)];
+  const textValue = (cell: Attributes, text: string): Value => ({
+    text,
+    shown: shownText(text, patternOf(cell)),
+  });
   const book: Book = {
     isUncalculated,
-    textIn({ t: type = "n", s: style }, value) {
-      if (type === "s") return texts[Number(value)] ?? "";
-      if (type === "b") return isTrue(value) ? "TRUE" : "FALSE";
-      if (type !== "n") return unescaped(value);
-      return numberText(Number(value), patterns[Number(style ?? 0)], isFrom1904);
+    inlineValueIn: textValue,
+    valueIn(cell, value) {
+      const { t: type = "n" } = cell;
+      if (type === "s") return textValue(cell, texts[Number(value)] ?? "");
+      if (type === "b") return textValue({}, isTrue(value) ? "TRUE" : "FALSE");
+      if (type !== "n") return textValue(cell, unescaped(value));
+      const number = [Number(value), patternOf(cell), isFrom1904] as const;
+      return { text: numberText(...number), shown: shownNumber(...number) };
     },
   };
   return listed.map(({ id, ...facts }) => ({ ...facts, sheet: new Sheet(fileAt(paths.get(id)), book) }));
@@ -161,7 +169,6 @@ export async function openWorkbook(files: readonly ZipFile[], options: ReadOptio
   }
   return {
     ...facts,
-    unit: "row",
     sheet: name,
     sheets: filled.map((one) => one.name),
     hiddenColumns: facts.columns.filter((_, column) => sheet.hiddenColumns.has(column)),

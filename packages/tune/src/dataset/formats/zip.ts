@@ -27,16 +27,23 @@ class SliceReader extends Reader<Seekable> {
   }
 }
 
-function damagedError(cause: unknown): Error {
+function damagedError(name: string, cause: unknown): Error {
+  // A workbook is an archive too, but unpacking it helps nobody.
+  if (/\.xls[xm]?$/i.test(name))
+    return dataError(
+      "format",
+      "The workbook is cut off or damaged.",
+      "Download it again, or save it again in your spreadsheet.",
+    );
   const message = `The ZIP archive cannot be read: ${excerpt(cause instanceof Error ? cause.message : String(cause), 80)}.`;
   return dataError("format", message, "Download it again, or unpack it yourself.");
 }
 
-function streamOf(entry: FileEntry): ReadableStream<Uint8Array> {
+function streamOf(name: string, entry: FileEntry): ReadableStream<Uint8Array> {
   let fail = (_: unknown): void => undefined;
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>({
     start(controller) {
-      fail = (cause) => controller.error(damagedError(cause));
+      fail = (cause) => controller.error(damagedError(name, cause));
     },
   });
   // zip.js would pass its own error on, or none if it fails before the first byte.
@@ -51,6 +58,7 @@ function streamOf(entry: FileEntry): ReadableStream<Uint8Array> {
 
 /** `encoding` is that of the names. `onRead` is told the packed size of all files that have been opened. */
 export async function listZip(
+  name: string,
   archive: Seekable,
   encoding: string | undefined,
   onRead?: (bytes: number) => void,
@@ -65,7 +73,7 @@ export async function listZip(
     filenameValidation: "tolerant",
     ...(isForNames && { filenameEncoding: encoding }),
   });
-  const entries = await reader.getEntries().catch((cause) => Promise.reject(damagedError(cause)));
+  const entries = await reader.getEntries().catch((cause) => Promise.reject(damagedError(name, cause)));
   requireUsualRatio(
     entries.reduce((sum, { uncompressedSize }) => sum + uncompressedSize, 0),
     archive.size,
@@ -79,7 +87,7 @@ export async function listZip(
     const stream = (): ReadableStream<Uint8Array> => {
       onRead?.(Math.min(opened, archive.size));
       opened += entry.compressedSize;
-      return streamOf(entry);
+      return streamOf(name, entry);
     };
     const rawPath = isForNames || entry.filenameUTF8 ? undefined : entry.rawFilename;
     return { path, rawPath, size: entry.uncompressedSize, stream };
