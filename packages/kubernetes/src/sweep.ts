@@ -18,10 +18,10 @@ export async function sweepCluster(layout: ClusterLayout): Promise<void> {
   const end = Date.now() + KILL_DEADLINE_MS;
   while (allOf(layout).length > 0 && Date.now() < end) {
     for (const pid of allOf(layout)) signalProcess(pid, "SIGKILL");
-    cgroupsOf(layout).forEach(killCgroups);
+    killCgroups(layout.cgroup);
     await delay(20);
   }
-  const cgroups = (await Promise.all(cgroupsOf(layout).map((name) => removeCgroups(name)))).flat();
+  const cgroups = await removeCgroups(layout.cgroup);
   await removeNetwork(layout);
   // These files describe running containers, of which there are none. For containerd, the next start is like a reboot.
   const volatile = [layout.supervisorLock, layout.containerdSocket, layout.boundDir, layout.cniDataDir];
@@ -48,9 +48,6 @@ function allOf(layout: ClusterLayout): number[] {
 
 /** Every process of the cluster: its parts and shims by the network namespace, pods and supervisor by the cgroups. */
 export function clusterProcesses(layout: ClusterLayout): number[] {
-  const inCgroups = cgroupsOf(layout).flatMap(cgroupProcesses);
+  const inCgroups = cgroupProcesses(layout.cgroup);
   return [...new Set([...processesInNetworkNamespace(layout.netnsPath), ...inCgroups])];
 }
-
-/** A cluster that a release up to 0.5.0 started has no scope, even under systemd. */
-const cgroupsOf = ({ cgroup, id }: ClusterLayout): string[] => [...new Set([cgroup, `dekuper-${id}`])];

@@ -6,14 +6,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import {
-  acquireLock,
-  bootId,
-  identify,
-  lockHolder,
-  readOfProcess,
-  startTicksOf,
-} from "../../src/node/host/index.ts";
+import { acquireLock, bootId, identify, lockHolder } from "../../src/node/host/index.ts";
 
 const HOST = import.meta.resolve("../../src/node/host/index.ts");
 const runElsewhere = (code: string) =>
@@ -88,15 +81,6 @@ describe("the lock", () => {
       assert.deepEqual(claimsOf("stale"), []);
     });
   }
-
-  it("is seen in both forms of release 0.6.0", async () => {
-    const { pid } = process;
-    const [cluster, sdk] = [join(folder, "cluster"), join(folder, "sdk")];
-    const startTicks = startTicksOf(readOfProcess(pid, "stat"));
-    writeFileSync(cluster, JSON.stringify({ pid, startTicks, bootId: bootId() }));
-    writeFileSync(`${sdk}-${randomUUID()}.json`, JSON.stringify({ version: 1, process: self }));
-    for (const path of [cluster, sdk]) await assert.rejects(acquireLock(path), { code: "LOCK_HELD" });
-  });
 
   it("is free once its holder is killed", async () => {
     const path = join(folder, "killed");

@@ -1,13 +1,6 @@
 import { equal, fail, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import {
-  bootId,
-  identify,
-  isAlive,
-  readOfProcess,
-  startTicksOf,
-  stateOf,
-} from "../../src/node/host/index.ts";
+import { bootId, identify, isAlive, startTicksOf, stateOf } from "../../src/node/host/index.ts";
 
 describe("a process's identity", () => {
   const self = identify(process.pid) ?? fail();
@@ -35,11 +28,7 @@ describe("a process's identity", () => {
     equal(east?.startedAt, west?.startedAt);
   });
 
-  it("is understood as release 0.6.0 stored it", () => {
-    const { pid, startedAt } = self;
-    const startTicks = startTicksOf(readOfProcess(pid, "stat"));
-    ok(isAlive({ pid, startTicks, bootId: bootId() }));
-    ok(!isAlive({ pid, startTicks: "1", bootId: bootId() }));
-    ok(isAlive({ pid, startedAt: "local time", startedAtUtc: startedAt }));
+  it("is no living process's without a start time, whether its pid is in use or not", () => {
+    for (const pid of [process.pid, 2 ** 30]) ok(!isAlive(JSON.parse(`{"pid": ${pid}}`)));
   });
 });

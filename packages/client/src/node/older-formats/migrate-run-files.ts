@@ -2,7 +2,7 @@
  * Moves what `RunFiles` hold into run records, and deletes them.
  *
  * The record is written first, under its lock, and merging the same files again changes nothing. A crash or a second process
- * therefore loses nothing. Files that a live process still uses wait for a later connection.
+ * therefore loses nothing.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -36,7 +36,7 @@ async function migrate(
 ): Promise<void> {
   const id = files.recordId();
   // Notes on another machine's run stay until it has a record, for which only the chain has the rest.
-  if (files.isInUse() || files.mergeInto(readRunRecord(folder, id)) === undefined) return;
+  if (files.mergeInto(readRunRecord(folder, id)) === undefined) return;
   const release = await locks.take(`record ${id}`);
   try {
     const stored = readRunRecord(folder, id);

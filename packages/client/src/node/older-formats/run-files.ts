@@ -4,7 +4,6 @@
  */
 import { join } from "node:path";
 import { type DekuperError, type EndReason, endedBecause, type Outcome } from "@dekuper/protocol";
-import { isAlive, type ProcessIdentity } from "@dekuper/protocol/host";
 import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
@@ -25,7 +24,6 @@ interface FollowState {
   readonly isSettled: boolean;
   readonly outcome?: Outcome | undefined;
   readonly keepsUntil?: number | undefined;
-  readonly follower?: ProcessIdentity | undefined;
 }
 
 const FOLLOW_STATE_FORMAT: RecordFormat<FollowState> = {
@@ -36,7 +34,6 @@ const FOLLOW_STATE_FORMAT: RecordFormat<FollowState> = {
     isSettled: "boolean",
     outcome: "string?",
     keepsUntil: "number?",
-    follower: "object?",
   },
 };
 
@@ -96,12 +93,6 @@ export class RunFiles {
     return stored?.copyOf?.id ?? this.#taskId;
   }
 
-  /** Tells whether the process that follows the run is still alive, and so may change the files. */
-  isInUse(): boolean {
-    const { follower } = tryReadRecord(FOLLOW_STATE_FORMAT, this.followPath) ?? {};
-    return follower !== undefined && isAlive(follower);
-  }
-
   /**
    * Returns the run's record with all that the files add to it, which is nothing the second time. Undefined if there is neither
    * a record nor a `TASK.json`. Throws as `readRecord` does.
@@ -116,7 +107,7 @@ export class RunFiles {
     const needs = specNeeds?.filter((need) => need !== SECRETS_GUARD);
     const run = fromStoredRun({ ...rest, ...(needs?.length && { specNeeds: needs }) }, this.runPath);
     if (record === undefined) return withGatheredBudget(this.#recordOf(run, copyOf?.id ?? this.#taskId));
-    // While the files were in use, the run could only be known from the chain.
+    // Release 0.7.0 left files that were in use unread, and so recorded their run from the chain.
     if (record.foreign !== undefined && copyOf === undefined)
       return withPhase(
         withGatheredBudget({ ...record, foreign: undefined, run, round: run.round, revision: 0 }),

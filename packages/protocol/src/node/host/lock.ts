@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { writeFileAtomically } from "./atomic-write.ts";
-import { isAlive, livingProcessIn, ownIdentity, type ProcessIdentity } from "./processes.ts";
+import { isAlive, ownIdentity, type ProcessIdentity } from "./processes.ts";
 
 export interface LockHolder extends ProcessIdentity {
   /** The holder's log, if it runs in the background. */
@@ -115,8 +115,7 @@ function claim(path: string, logFile: string | undefined): (() => void) | undefi
 
 function otherHolderOf(path: string, ownClaim?: string): LockHolder | undefined {
   const isRival = (name: string): boolean => name !== ownClaim && name.replace(CLAIM, "") === basename(path);
-  // The clusters and services of releases up to 0.6.0 wrote themselves into the path itself.
-  return liveClaimsIn(dirname(path), isRival)[0] ?? livingProcessIn(path);
+  return liveClaimsIn(dirname(path), isRival)[0];
 }
 
 /** Returns the claims of living processes, and deletes the others. */

@@ -1,6 +1,5 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { currentIdentityOf, type StoredIdentity } from "./older-formats.ts";
 import { bootId, readOfProcess, startTicksOf, stateOf } from "./proc.ts";
 
 /** Identifies a process permanently. The system reuses process ids, so the start time is part of it. */
@@ -28,16 +27,16 @@ export function ownIdentity(): ProcessIdentity | undefined {
 }
 
 /** Tells whether the same process is still running, and not just another one with its id. */
-export function isAlive(stored: StoredIdentity): boolean {
-  const { pid, startedAt } = currentIdentityOf(stored);
-  if (!Number.isInteger(pid)) return false;
+export function isAlive({ pid, startedAt }: ProcessIdentity): boolean {
+  // Identities are read from files, which may hold anything.
+  if (!Number.isInteger(pid) || typeof startedAt !== "string") return false;
   return (pid === process.pid ? ownIdentity() : identify(pid))?.startedAt === startedAt;
 }
 
 /** Returns the process that a pid file names, if it still runs. */
 export function livingProcessIn(path: string): ProcessIdentity | undefined {
   try {
-    const identity = currentIdentityOf(JSON.parse(readFileSync(path, "utf8")));
+    const identity: ProcessIdentity = JSON.parse(readFileSync(path, "utf8"));
     return isAlive(identity) ? identity : undefined;
   } catch {
     return undefined; // missing, or cut off
