@@ -3,6 +3,7 @@ import {
   defaultVariables,
   rdmaVariables,
   reservedVariables,
+  sharedGpuVariables,
   taskPaths,
 } from "../../oracle/src/cluster/agents/environment.ts";
 import { groupVariables } from "../../oracle/src/cluster/agents/group-variables.ts";
@@ -17,7 +18,7 @@ export const whatATaskFindsPage: GeneratedFile = {
   path: "docs/reference/pod.md",
   async render() {
     const source = "oracle/src/cluster/agents/environment.ts and the pod agent";
-    const defaults = [...defaultVariables, ...rdmaVariables];
+    const defaults = [...defaultVariables, ...rdmaVariables, ...sharedGpuVariables];
     return `${pageHeader("Inside a pod", source)}
 Each worker runs your image in a pod of its own, where you can write anywhere and install what you like.
 

@@ -119,6 +119,16 @@ export const rdmaVariables: readonly EnvVariableDefinition[] = [
   ),
 ];
 
+/** Defaults of a task with `perGpu`. */
+export const sharedGpuVariables: readonly EnvVariableDefinition[] = [
+  defineVariable(
+    "XLA_PYTHON_CLIENT_PREALLOCATE",
+    "false",
+    "Only with `perGpu`: JAX takes GPU memory as it needs it, and not 75 % at its start.",
+  ),
+  defineVariable("TF_FORCE_GPU_ALLOW_GROWTH", "true", "The same for TensorFlow."),
+];
+
 /** Returns the ranks of the workers in this attempt. Missing workers are skipped, so torchrun sees a smaller run. */
 const activeRanksOf = ({ addresses }: WorkerContext): readonly number[] =>
   [...addresses.keys()].filter((rank) => addresses[rank] !== "");
@@ -199,6 +209,7 @@ export function environmentOf(spec: TaskSpec, place: WorkerContext): Record<stri
   return {
     ...valuesOf(defaultVariables),
     ...valuesOf(spec.resources.interconnect === "rdma" ? rdmaVariables : []),
+    ...valuesOf(spec.perGpu === undefined ? [] : sharedGpuVariables),
     ...valuesOf(spec.network === undefined ? [] : proxyVariables),
     ...huggingFaceVariables(spec),
     ...hubKernelVariables(spec),

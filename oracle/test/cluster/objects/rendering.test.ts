@@ -280,6 +280,15 @@ describe("a command's environment", () => {
     assert.deepEqual([MASTER_ADDR, NODE_IPS], ["worker-1", "worker-1,worker-3"]);
   });
 
+  it("keeps JAX and TensorFlow from taking a shared GPU's memory at their start", () => {
+    const settingsOf = (spec: { perGpu?: number }) => {
+      const variables = environmentOf(aTaskSpec(spec, { gpus: 1 }), place);
+      return [variables.XLA_PYTHON_CLIENT_PREALLOCATE, variables.TF_FORCE_GPU_ALLOW_GROWTH];
+    };
+    assert.deepEqual(settingsOf({ perGpu: 2 }), ["false", "true"]);
+    assert.deepEqual(settingsOf({}), [undefined, undefined]);
+  });
+
   it("can be changed by the task, except for the variables that are reserved", () => {
     const env = { PIP_ROOT_USER_ACTION: "warn", NCCL_DEBUG: "INFO", MINE: "1", NODE_RANK: "9" };
     const variables = environmentOf(aTaskSpec({ env }), place);
