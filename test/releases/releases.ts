@@ -22,6 +22,7 @@ export const releases: readonly Release[] = [
   { version: "0.4.0", commit: "e018e807f9dbf9202237c16a5a52ecbd8cc5a180" },
   firstLabRelease,
   { version: "0.6.0", commit: "a951d8aa70bfdf915b9c39bebdbc213709ad166c" },
+  { version: "0.7.0", commit: "fa7dc57afee46c3e88372262fdce41911dea6d25" },
 ];
 
 export const newestRelease: Release = releases.at(-1) ?? firstRelease;

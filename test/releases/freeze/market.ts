@@ -1,5 +1,5 @@
 /** One consumer's work in a market of the release. Its data is copied while some runs have ended and others are active. */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { readKeyFile } from "@dekuper/client";
@@ -7,6 +7,7 @@ import { type Hex, hexToBytes } from "viem";
 import { mineEverySecond, rpc } from "../../../devnet/market/src/chain.ts";
 import { startDaemon } from "../../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../../devnet/market/src/state.ts";
+import type { StoredPayment } from "../../../packages/client/src/chain/payments.ts";
 import { isOver } from "../../../packages/client/src/chain/runs.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { killDaemon } from "../../kit/faults.ts";
@@ -54,6 +55,11 @@ export async function freezeMarket(recording: Recording): Promise<void> {
   await writeSettings(recording, network, user);
   await finishRuns(recording, network, user);
   await startRuns(recording, network, user);
+  if (recording.has("0.7.0")) {
+    await runLists(recording, user);
+    await deleteRun(recording, user);
+    await interruptPayment(user, chain.rpcUrl);
+  }
   await copyState(recording, network, user);
   await endRuns(recording, network, user);
 }
@@ -133,6 +139,41 @@ async function startRuns(recording: Recording, network: TestMarket, user: User):
   await user.untilLogged("duo", /step 1 saved/);
 }
 
+/** A finished list whose jobs shared one order, and an open one whose last two jobs are untouched. */
+async function runLists(recording: Recording, user: User): Promise<void> {
+  const file = user.task("lines", "true", FIELDS);
+  const jobs = (...lines: string[]): string => lines.map((line) => `${line}\n`).join("");
+  user.write({ "ended.txt": jobs("echo 1 > /output/n", "echo 2 > /output/n", "echo 3 > /output/n") });
+  await recording.ask(user, "run --commands ended.txt --name ended --max-parallel 1", file);
+  user.write({ "open.txt": jobs("echo begun; sleep 1500", "echo second", "echo third") });
+  await recording.ask(user, "run --commands open.txt --name open --max-parallel 1 --detach", file);
+  await user.untilLogged("open-1", /begun/);
+  for (const name of ["ended", "open"]) await recording.ask(user, `show ${name}`);
+}
+
+async function deleteRun(recording: Recording, user: User): Promise<void> {
+  await recording.ask(user, "run --to gone", user.task("gone", SAVING, FIELDS));
+  await recording.ask(user, "delete gone");
+}
+
+/** Kills a withdrawal between its broadcast and its block, so that its record stays. */
+async function interruptPayment(user: User, rpcUrl: string): Promise<void> {
+  await rpc(rpcUrl, "evm_setIntervalMining", [0]);
+  const { child, ended } = user.start("account", "withdraw", "0.25", "--yes");
+  const isSent = async (): Promise<boolean> => {
+    const [path] = globSync(join(user.stateDir, "runs/*/payments/*.json"));
+    const { from, signed } = path === undefined ? ({} as StoredPayment) : readPayment(path);
+    if (signed === undefined) return false;
+    return Number(await rpc(rpcUrl, "eth_getTransactionCount", [from, "pending"])) > signed.nonce;
+  };
+  await until("the withdrawal's broadcast", isSent);
+  child.kill("SIGKILL");
+  await ended;
+  await mineEverySecond(rpcUrl);
+}
+
+const readPayment = (path: string): StoredPayment => JSON.parse(readFileSync(path, "utf8"));
+
 /** Stops the supervisors and the daemons, copies what they have stored, and starts the daemons again. */
 async function copyState(recording: Recording, network: TestMarket, user: User): Promise<void> {
   const { providers } = network.record;
@@ -160,6 +201,7 @@ async function endRuns(recording: Recording, network: TestMarket, user: User): P
   await recording.ask(user, "stop active");
   if (recording.has("0.3.0")) await recording.ask(user, "stop managed");
   if (recording.has("0.6.0")) await recording.ask(user, "stop duo");
+  if (recording.has("0.7.0")) await recording.ask(user, "stop open");
   await until(
     "the end of all runs",
     async () => {

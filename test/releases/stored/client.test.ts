@@ -18,6 +18,12 @@ import { decodeRun, encodeRun } from "../../../packages/client/src/model/stored-
 import { readInputs } from "../../../packages/client/src/node/inputs.ts";
 import { readInputsCopy } from "../../../packages/client/src/node/inputs-copy.ts";
 import { readOutputCopy } from "../../../packages/client/src/node/output-copy.ts";
+import { openArchive } from "../../../packages/client/src/node/provenance/archive.ts";
+import {
+  archivePathIn,
+  readRecordFile,
+  recordPathIn,
+} from "../../../packages/client/src/node/provenance/record-files.ts";
 import { fullAccountOf } from "../../../packages/client/src/run/account-view.ts";
 import { budgetOf } from "../../../packages/client/src/run/budget.ts";
 import { compareWork } from "../../../packages/client/src/run/namesakes.ts";
@@ -42,6 +48,7 @@ interface Listed {
   readonly name: string;
   readonly taskId: Hex;
   readonly order: { readonly specDigest: Hex };
+  readonly leases: readonly { readonly job?: number }[];
 }
 
 /** Returns the values of some keys of an object, or of each object in a list. */
@@ -101,13 +108,12 @@ for (const release of releases)
       // A record stores no secret in the clear.
       const digestOf = ({ spec }: Run): Hex =>
         specDigest({ ...spec, env: { ...spec.env, ...("TOKEN" in spec.env && { TOKEN }) } });
-      assert.deepEqual(
-        records.map(({ name, run }) => `${name} ${run?.taskId} ${run && digestOf(run)}`).sort(),
-        fixture
-          .answer<Listed[]>("list")
-          .map((run) => `${run.name} ${run.taskId} ${run.order.specDigest}`)
-          .sort(),
-      );
+      const listed = fixture.answer<Listed[]>("list").filter(({ leases }) => leases.length > 0);
+      const runs = new Map(records.flatMap(({ name, run }) => (run ? [[`${name} ${run.taskId}`, run]] : [])));
+      assert.deepEqual([...runs.keys()].sort(), listed.map(({ name, taskId }) => `${name} ${taskId}`).sort());
+      // An order has the digest of only the first job on its machine.
+      for (const { name, taskId, order } of listed.filter(({ leases }) => !leases[0]?.job))
+        assert.equal(digestOf(runs.get(`${name} ${taskId}`) ?? assert.fail()), order.specDigest, name);
     });
 
     since("0.3.0")("knows the budget of each managed run, also once its record is rewritten", () => {
@@ -115,7 +121,8 @@ for (const release of releases)
       assert.notEqual(managed.length, 0);
       for (const record of records) {
         const rewritten = recordText.decode(recordText.encode(record));
-        const budget = managed.includes(record) ? 1_000_000n : undefined;
+        const defaultBudget = record.budget?.isDefault ? BigInt(record.budget.amount) : undefined;
+        const budget = managed.includes(record) ? 1_000_000n : defaultBudget;
         assert.deepEqual([budgetOf(record), budgetOf(rewritten)], [budget, budget], record.name);
         assert.equal(Object.hasOwn(rewritten.run ?? {}, "budget"), false);
       }
@@ -251,13 +258,58 @@ for (const release of releases)
     });
 
     it("lists the same runs, leases, payments and balance", async () => {
-      const [released, current] = await answersTo<object[]>("list");
+      const [stopped, current] = await answersTo<Listed[]>("list");
+      // The jobs without a lease were cancelled only after the state folder was copied.
+      const released = stopped.map((run) => (run.leases.length > 0 ? run : { ...run, state: "waiting" }));
       const keys = ["name", "taskId", "state", "paid", "leases", "order", "orderedAt", "allowance"];
       assert.equal(current.length, released.length);
       assert.partialDeepStrictEqual(current, pick(released, ...keys));
       assertKeepsKeys("list", released, current);
       const [before, now] = await answersTo("account show");
       assert.deepEqual(pick(now, "address", "free", "tokens"), pick(before, "address", "free", "tokens"));
+    });
+
+    since("0.7.0")("has each job of a list, also those that shared an order or never started", async () => {
+      for (const name of ["ended", "open"]) {
+        const { trials } = fixture.answer<{ trials: { id: Hex; name: string; values: object }[] }>(
+          `show ${name}`,
+        );
+        const { members } = await dekuper.findGroup(name);
+        assert.deepEqual(
+          members.map(({ run, values }) => ({ id: run.id, name: run.name, values })),
+          pick(trials, "id", "name", "values"),
+        );
+      }
+      const ended = await dekuper.findGroup("ended");
+      assert.equal(`${ended.cost}`, fixture.answer<{ cost: string }>("show ended").cost);
+      const waiting = records.find(({ name }) => name === "open-3");
+      assert.match(waiting?.task?.spec.command.join(" ") ?? "", /echo third/);
+    });
+
+    since("0.7.0")("knows that a deleted run is gone", async () => {
+      assert.ok(records.find(({ name }) => name === "gone")?.deletion);
+      await assert.rejects(dekuper.attach("gone"), { code: "NOT_FOUND" });
+    });
+
+    since("0.7.0")("finds that an interrupted withdrawal went through", async () => {
+      const { payments } = dekuper.account.access().market;
+      const [payment = assert.fail(), ...others] = payments.unfinished();
+      assert.deepEqual([payment.kind, payment.amount, others], ["withdrawal", "250000", []]);
+      assert.equal(await payments.check(payment), "paid");
+    });
+
+    since("0.7.0")("has a run's record, and its files in the state folder and in its result", async () => {
+      const folder = fixture.path("project", "done");
+      const record = JSON.parse(readFileSync(recordPathIn(folder), "utf8"));
+      assert.partialDeepStrictEqual(await readRecordFile(folder), pick(record, "id", "command", "uploads"));
+      const stored = globSync(fixture.path("state", "runs/*/sources/*.zip"));
+      assert.equal(stored.length, 1);
+      for (const path of [...stored, archivePathIn(folder)]) {
+        const { files, read } = await openArchive(path);
+        assert.deepEqual(files.map(({ path }) => path).sort(), ["data/bytes", "words.txt"]);
+        for (const file of files)
+          assert.deepEqual(Buffer.from(await read(file)), readFileSync(fixture.path("project", file.path)));
+      }
     });
 
     since("0.3.0")("lists the same allowances, and opens their key files", async () => {

@@ -30,6 +30,8 @@ import { storeProgram } from "../../../oracle/test/stores.ts";
 import { type SpendingKey, taskKeyOf } from "../../../packages/client/src/model/keys.ts";
 import { decodeRecord } from "../../../packages/client/src/model/record-format.ts";
 import { volumeKeyOf } from "../../../packages/client/src/model/volume-keys.ts";
+import { untouchedMembers } from "../../../packages/client/src/run/groups/member-store.ts";
+import { groupText } from "../../../packages/client/src/run/groups/record.ts";
 import {
   BRIEF_FORMAT,
   CONTROLLER_PATHS,
@@ -197,7 +199,9 @@ for (const release of releases)
           const brief = isOwn && join(await decryptTree(secrets.inputs, read), CONTROLLER_PATHS.brief);
           if (!brief || !existsSync(brief)) continue;
           const decoded = decodeRecord(BRIEF_FORMAT, readFileSync(brief, "utf8"));
-          const records = decoded.records.map((text) => recordText.decode(text));
+          const records = decoded.group
+            ? untouchedMembers([groupText.decode(decoded.group)], [])
+            : decoded.records.map((text) => recordText.decode(text));
           assert.equal(records[0]?.consumer, keysOfBrief(decoded)[0].account.address);
           const saved = await decrypt(key, checkpoint?.digest ?? assert.fail(), read);
           const report = decodeReport(readFileSync(join(saved, "output", REPORT_FILE), "utf8"));

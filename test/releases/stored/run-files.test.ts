@@ -4,7 +4,6 @@ import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFil
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
-import { identify } from "@dekuper/protocol/host";
 import { findNetwork } from "../../../cli/src/context/network-file.ts";
 import { fullAccountOf } from "../../../packages/client/src/run/account-view.ts";
 import { type RunRecord, stopRequestOf } from "../../../packages/client/src/run/record.ts";
@@ -46,7 +45,9 @@ async function stateOf(release: Release) {
   return { folder, problems, open, records, files, textOf, edit, active, activeRecord };
 }
 
-for (const release of releases)
+const releasesWithFiles = releases.filter((release) => !isAtLeast(release, "0.7.0"));
+
+for (const release of releasesWithFiles)
   describe(`the run files of release ${release.version}`, () => {
     const hasRecords = isAtLeast(release, "0.3.0");
 
@@ -75,22 +76,10 @@ for (const release of releases)
         assert.deepEqual([await records(), files()], [whole, []]);
       }
     });
-
-    it("stay while the release's supervisor is alive, whose changes arrive after its end", async () => {
-      const { files, textOf, edit, active, activeRecord } = await stateOf(release);
-      edit(`kept/${active}`, () => ({ follower: identify(process.pid) }));
-      const own = (): string[] => files().filter((path) => path.endsWith(active));
-      const before = own().map(textOf);
-      assert.equal((await activeRecord()) !== undefined, hasRecords);
-      assert.deepEqual(files().map(textOf), before);
-      edit(active, ({ orders }) => ({ orders: [...orders, LATER_ORDER] }));
-      edit(`kept/${active}`, () => ({ follower: undefined }));
-      assert.deepEqual([(await activeRecord())?.run?.orders.at(-1), files()], [LATER_ORDER, []]);
-    });
   });
 
 describe("run files", () => {
-  const [oldest, newest] = [releases[0], releases.at(-1)] as [Release, Release];
+  const [oldest, newest] = [releases[0], releasesWithFiles.at(-1)] as [Release, Release];
 
   it("are not written by a save", async () => {
     const { open, files, activeRecord } = await stateOf(newest);
@@ -101,14 +90,14 @@ describe("run files", () => {
   });
 
   it("never take back what the record has learned since", async () => {
-    const { open, edit, active, activeRecord } = await stateOf(newest);
-    edit(`kept/${active}`, () => ({ follower: identify(process.pid) }));
+    const { folder, open, textOf, edit, active, activeRecord } = await stateOf(newest);
+    const duplicate = textOf(active);
     const { id, run = assert.fail() } = (await activeRecord()) ?? assert.fail();
     await using dekuper = await open();
     const orders = [...run.orders, id, id];
     await fullAccountOf(dekuper).update(id, (record) => ({ ...record, run: { ...run, orders } }));
+    writeFileSync(join(folder, active), duplicate);
     edit(active, () => ({ orders: [...run.orders, LATER_ORDER] }));
-    edit(`kept/${active}`, () => ({ follower: undefined }));
     assert.deepEqual((await activeRecord())?.run?.orders, orders);
   });
 
