@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { beforeEach, it } from "node:test";
 import { offerRealGpus } from "@dekuper/kubernetes";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { useStandInDriver } from "./driver/stand-in.ts";
-import { up } from "./own-cards.ts";
+import { LIST_CARDS, up } from "./own-cards.ts";
 
 await useStandInDriver();
 beforeEach(() => useStandInDriver());
@@ -28,6 +30,22 @@ it("after a boot, nvidia-modprobe is asked for the device that CUDA needs", asyn
   const gpus = await offerRealGpus({ onNote: assert.fail });
   assert.ok(gpus?.real.files.sharedDevices.includes("/dev/nvidia-uvm"));
 });
+
+for (const [kind, isolation] of [
+  ["namespaces", ""],
+  ["plain processes", "none"],
+] as const)
+  it(`a driver that only LD_LIBRARY_PATH names reaches pods in ${kind}`, async () => {
+    const [stubs, folder] = [scratchFolder({ "libcuda.so": "" }), scratchFolder()];
+    for (const path of globSync("/usr/lib/*/{libcuda.so*,libnvidia-*}"))
+      await runCommand("mv", [path, folder]);
+    await runCommand("/sbin/ldconfig", []);
+    const env = { LD_LIBRARY_PATH: `${stubs}:${folder}`, DEKUPER_LIGHT_ISOLATION: isolation };
+    await using market = await up({ providers: 1, env });
+    const { user } = market;
+    const script = `${LIST_CARDS}; python3 -c 'import ctypes; print("init", ctypes.CDLL("libcuda.so.1").cuInit(0))'`;
+    assert.match(await user.run("run", user.task("job", script, { gpu: 1 })), /RTX 4090.*init 0/s);
+  });
 
 it("if the driver is not loaded, the market starts with simulated GPUs", async () => {
   rmSync("/dev/nvidiactl");

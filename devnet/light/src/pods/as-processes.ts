@@ -13,9 +13,10 @@ const TRUST_STORES = { "/etc/ssl": "/etc/ssl", "/etc/pki": "/etc/pki" };
 
 export async function processLaunches(
   { hostname, helper, main }: Worker,
-  { root, image, volumes, tools, gpus }: PodFiles,
+  files: PodFiles,
   { address, masterPort }: { readonly address: string; readonly masterPort: number },
 ): Promise<Record<"helper" | "main", Launch>> {
+  const { root, image, volumes, tools, gpus } = files;
   const mounts = (main.volumeMounts ?? []).filter(({ subPath }) => subPath === undefined);
   const links = {
     ...Object.fromEntries(mounts.map(({ name, mountPath }) => [mountPath, volumes.get(name) ?? ""])),
@@ -28,7 +29,7 @@ export async function processLaunches(
   const python = join(root, "dekuper/python");
   if (image.folder && image.isPython) await linkPython(image.folder, python, image.prefix);
   const podEnv = {
-    ...imageVariables(image, root, image.isPython ? python : image.folder),
+    ...imageVariables(files, root, image.isPython ? python : image.folder),
     HOSTNAME: hostname,
     TMPDIR: join(root, "tmp"),
     // Gloo would listen at the address of the machine's hostname.

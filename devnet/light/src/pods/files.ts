@@ -11,6 +11,7 @@ import type { PodGpus } from "./gpus.ts";
 /** Paths in a pod. */
 export const HOME = "/root";
 const TOOLS = "/dekuper/tools";
+const DRIVER = "/dekuper/driver";
 export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** The two containers of a worker that keep running. `createPodFiles` does the work of the third, `prepare`. */
@@ -28,7 +29,7 @@ export interface PodFiles {
   readonly volumes: ReadonlyMap<string, string>;
   /** Paths below the root that the task has beside its volumes. */
   readonly own: readonly string[];
-  /** Programs of the machine, by their paths in the pod. */
+  /** Programs of the machine and its driver's libraries, by their paths in the pod. */
   readonly tools: Readonly<Record<string, string>>;
 }
 
@@ -53,6 +54,7 @@ export async function createPodFiles(
   const { real } = settings.gpus;
   const devices = Array.from({ length: real ? 0 : gpuCount }, (_, index) => `/dev/nvidia${index}`);
   for (const device of devices) await writeWithParents(root + device, simulatedDevice(settings.gpus));
+  const libraries = gpus.uuids.length > 0 ? Object.entries(real?.files.libraries ?? {}) : [];
 
   return {
     root,
@@ -65,16 +67,17 @@ export async function createPodFiles(
       ...(gpuCount > 0 && {
         [`${TOOLS}/nvidia-smi`]: real?.files.nvidiaSmi ?? join(settings.programs, "nvidia-smi"),
       }),
+      ...Object.fromEntries(libraries.map(([name, path]) => [`${DRIVER}/${name}`, path])),
     },
   };
 }
 
 /**
- * What an image's configuration would set. Nothing comes from the user's own environment.
+ * What an image's configuration and NVIDIA's runtime would set. Nothing comes from the user's own environment.
  * `root` and `prefix`: where the task sees the pod's folder and the image's.
  */
 export function imageVariables(
-  { isPython, morePrograms }: LightImage,
+  { image: { isPython, morePrograms }, gpus }: PodFiles,
   root: string,
   prefix: string | undefined,
 ): Record<string, string> {
@@ -84,6 +87,7 @@ export function imageVariables(
       .join(":"),
     HOME: root + HOME,
     LANG: "C.UTF-8",
+    ...(gpus.uuids.length > 0 && { LD_LIBRARY_PATH: root + DRIVER }),
     ...(isPython && { SSL_CERT_FILE: `${prefix}/ssl/cacert.pem` }),
   };
 }

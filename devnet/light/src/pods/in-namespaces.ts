@@ -38,7 +38,7 @@ export async function overlayArguments(folder: string, dir: string, prefix = fol
   return ["--overlay-src", folder, "--overlay", ...layers, prefix];
 }
 
-/** The driver's libraries are in /usr already, and find only the cards whose device files a process has. */
+/** The driver's libraries find only the cards whose device files a process has. */
 function gpuArguments({ uuids, devices }: PodGpus): string[] {
   if (uuids.length === 0) return [];
   return [
@@ -59,7 +59,7 @@ export async function namespaceLaunches(
   const imageMount = folder ? await overlayArguments(folder, files.root, prefix) : [];
   const launch = (container: V1Container): Launch => ({
     isSandbox: true,
-    env: { ...imageVariables(files.image, "", prefix), HOSTNAME: hostname, ...variablesOf(container) },
+    env: { ...imageVariables(files, "", prefix), HOSTNAME: hostname, ...variablesOf(container) },
     command: [
       ...bubblewrap,
       ...SANDBOX,

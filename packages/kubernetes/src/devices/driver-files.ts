@@ -1,5 +1,6 @@
 /** Finds the files of NVIDIA's driver that a pod needs, without NVIDIA's container toolkit. */
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { basename, join } from "node:path";
 import { KubernetesError } from "../errors.ts";
 import { runCommand } from "../machine/command.ts";
 import type { DriverFiles } from "../settings.ts";
@@ -10,9 +11,11 @@ export const WSL_DEVICE = "/dev/dxg";
 const CONTROL_DEVICE = "/dev/nvidiactl";
 const UVM_DEVICE = "/dev/nvidia-uvm";
 
-/** A row of `ldconfig -p` for a 64-bit library of the driver. */
-const DRIVER_LIBRARY =
-  /^\s*(lib(?:cuda|cudadebugger|dxcore|nvcuvid|nvidia-[\w-]+)\.so\S*) \([^,]+,[^,)]*64.* => (.+)$/gm;
+const DRIVER_LIBRARY = /^lib(cuda|cudadebugger|dxcore|nvcuvid|nvidia-[\w-]+)\.so/;
+/** The path in a row of `ldconfig -p` for a 64-bit library. */
+const CACHED_LIBRARY = /\([^,]+,[^,)]*64.* => (.+)$/gm;
+/** Where Colab, and Kaggle and GKE, mount the driver, without adding it to the loader's cache. */
+const MOUNTED_DRIVER_DIRS = ["/usr/lib64-nvidia", "/usr/local/nvidia/lib64"];
 
 export const hasNvidiaDevices = (): boolean => [CONTROL_DEVICE, WSL_DEVICE].some(existsSync);
 
@@ -20,9 +23,10 @@ export const hasNvidiaDevices = (): boolean => [CONTROL_DEVICE, WSL_DEVICE].some
 export async function findDriverFiles(
   cards: readonly Card[],
   nvidiaSmi: string,
+  env: NodeJS.ProcessEnv,
   signal: AbortSignal,
 ): Promise<DriverFiles> {
-  const programs = { nvidiaSmi: realpathSync(nvidiaSmi), libraries: await findLibraries(signal) };
+  const programs = { nvidiaSmi: realpathSync(nvidiaSmi), libraries: await findLibraries(env, signal) };
   if (existsSync(WSL_DEVICE)) return { ...programs, sharedDevices: [WSL_DEVICE], cardDevices: {} };
   const cardDevices = Object.fromEntries(cards.map((card) => [card.uuid, deviceOf(card)]));
   await createUvmDevice(signal);
@@ -51,12 +55,20 @@ async function createUvmDevice(signal: AbortSignal): Promise<void> {
   });
 }
 
-async function findLibraries(signal: AbortSignal): Promise<Record<string, string>> {
+async function findLibraries(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Record<string, string>> {
+  // CUDA's folders of stubs and of compatibility libraries each have only one of these two.
+  const folder = [...(env.LD_LIBRARY_PATH?.split(":") ?? []), ...MOUNTED_DRIVER_DIRS].find((dir) =>
+    ["libcuda.so.1", "libnvidia-ml.so.1"].every((name) => existsSync(join(dir, name))),
+  );
+  const paths = folder
+    ? readdirSync(folder).map((name) => join(folder, name))
+    : (await runCommand("/sbin/ldconfig", ["-p"], { signal }))
+        .matchAll(CACHED_LIBRARY)
+        .map(([, path = ""]) => path);
   const libraries: Record<string, string> = {};
-  for (const [, name = "", path = ""] of (await runCommand("/sbin/ldconfig", ["-p"], { signal })).matchAll(
-    DRIVER_LIBRARY,
-  ))
-    if (existsSync(path)) libraries[name] ??= realpathSync(path);
+  for (const path of paths)
+    if (DRIVER_LIBRARY.test(basename(path)) && existsSync(path))
+      libraries[basename(path)] ??= realpathSync(path);
   if ("libcuda.so.1" in libraries) return libraries;
   throw new KubernetesError("TOOL_MISSING", "the driver has no libcuda.so.1", {
     hint: "Install libcuda1 (Debian) or libnvidia-compute (Ubuntu).",

@@ -10,7 +10,7 @@ import { findNvidiaSmi } from "./nvidia-smi.ts";
 export interface RealGpuOptions {
   /** Called with a line for each card that is left out, or with what is missing. */
   readonly onNote: (line: string) => void;
-  /** Has the PATH and `DEKUPER_REAL_GPUS`. Default: this process's. */
+  /** Has the PATH, `LD_LIBRARY_PATH` and `DEKUPER_REAL_GPUS`. Default: this process's. */
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal | undefined;
 }
@@ -42,7 +42,7 @@ export async function offerRealGpus(
     const { cards, leftOut, cuda, cdiDir } = await findRealGpus(cdiDirs, nvidiaSmi, { wanted, signal });
     const ids = cards.map(({ uuid }) => uuid);
     if (!ids.every((id) => /^GPU-[\w-]+$/.test(id))) throw new Error("nvidia-smi names no UUID");
-    const files = await findDriverFiles(cards, nvidiaSmi, signal);
+    const files = await findDriverFiles(cards, nvidiaSmi, env, signal);
     for (const line of leftOut) onNote(line);
     const [{ name, memoryMiB, capability }] = cards;
     return {
