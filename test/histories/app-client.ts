@@ -37,9 +37,10 @@ export class App implements Client {
     const page = this.#page;
     const isWarm = (await this.phase()) === "warm";
     // The next run deletes these at the provider, so the app reuses a machine only once they are saved.
-    if (isWarm)
-      for (const name of [/^Download the result/, /^Download the final checkpoint/])
-        await download(page, name);
+    if (isWarm) await download(page, /^Download the result/);
+    // Only the result of a success includes its checkpoint.
+    const checkpoint = /^Download the final checkpoint/;
+    if (isWarm && (await button(page, checkpoint).count()) > 0) await download(page, checkpoint);
     if (resume) await button(page, "Resume").click();
     else await openDraft(page, this.#url, task as SmallTask);
     await button(page, /^(Wait, then run|Run) for/).click();

@@ -88,15 +88,14 @@ describe("dekuper delete", () => {
     for (const provider of providers) assert.ok(storedChunks([provider]).difference(before).size > 0);
     assert.notDeepEqual(filesWith(user.stateDir, "ward-seven"), []);
 
-    await t.test("asks before the checkpoint is lost, and refuses a stranger", async () => {
-      assert.match(await failureOf(user, "delete", "private"), /checkpoint of private will be lost.*--yes/);
+    await t.test("refuses a stranger", async () => {
       const stranger = (await network.consumer()).user;
       assert.match(await failureOf(stranger, "delete", taskId, "--yes"), /belongs to the account/);
     });
 
     await t.test("names a provider that does not answer, and asks it again later", async () => {
       await killDaemon(network, former);
-      const command = user.start("delete", "private", "--yes");
+      const command = user.start("delete", "private");
       assert.equal(await command.ended, 1);
       t.diagnostic(command.stdout() + command.stderr());
       assert.match(command.stdout(), new RegExp(`${former.name}, of private. It does not answer.`));

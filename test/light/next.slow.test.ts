@@ -86,7 +86,7 @@ it("a refused host travels from the pod to the advice, with or without a downloa
   });
 });
 
-it("a success names its checkpoint's last day among its results, and warns of nothing", async () => {
+it("a success has its checkpoint in its result folder alone, and warns of nothing", async () => {
   const { user, session } = await network.consumer();
   const file = user.task("saver", `echo weights > $CHECKPOINT_DIR/last; dekuper-commit; ${HOLD}`);
   const run = user.start("run", file, "--yes", "--wait");
@@ -95,10 +95,8 @@ it("a success names its checkpoint's last day among its results, and warns of no
   );
   await user.release("saver");
   await run.ended;
-  assert.match(
-    run.stdout(),
-    /^saved +checkpoint( until \d{4}-\d\d-\d\d)?: .*dekuper fetch \w+ --checkpoint/m,
-  );
+  assert.match(run.stdout(), /^folder .*\(1 file in checkpoint\/\)/m);
+  assert.ok(!(await session.dekuper.copies.list()).some(({ hasCheckpoint }) => hasCheckpoint));
   const next = user.start("run", user.task("other", "true"), "--yes", "--wait");
   await next.ended;
   assert.doesNotMatch(

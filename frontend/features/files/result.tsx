@@ -41,23 +41,32 @@ export function ResultDownload({
     now,
     view.result !== undefined,
   );
+  const hasCheckpoint = checkpointBytes !== undefined && keptUntil > now && !run.isSuperseded;
+  // The checkpoint of a success is part of its result. Any other is only for resuming.
+  const isWhole = hasCheckpoint && view.status?.result?.statement.outcome === "Success";
   return (
     <section className="stack" aria-label="Result">
       <div className="row">
-        {view.files.length > 0 && (
+        {(view.files.length > 0 || isWhole) && (
           <Button
             variant={isMain ? "primary" : "secondary"}
             disabled={download.isPending}
-            onClick={download.startResult}
+            onClick={isWhole ? download.startWhole : download.startResult}
           >
-            Download the result, {formatBytes(download.listedBytes)}
+            Download the result, {formatBytes(download.listedBytes + (isWhole ? checkpointBytes : 0))}
           </Button>
         )}
         <p className="muted" role="status">
           {download.words ?? deletion}
         </p>
       </div>
-      {checkpointBytes !== undefined && keptUntil > now && !run.isSuperseded && (
+      {isWhole && (
+        <p className="muted">
+          It includes the final checkpoint, with {formatBytes(checkpointBytes)}. Only the provider has that,
+          until {formatTime(keptUntil)}.
+        </p>
+      )}
+      {hasCheckpoint && !isWhole && (
         <div className="row">
           <Button size="small" disabled={download.isPending} onClick={download.startCheckpoint}>
             Download the final checkpoint, {formatBytes(checkpointBytes)}

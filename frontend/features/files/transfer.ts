@@ -7,6 +7,8 @@
 import { decodeReceipt, signedEntries } from "@dekuper/client/internal/receipts";
 import {
   type ByteSink,
+  CHECKPOINT_PREFIX,
+  checkpointSink,
   finalCheckpointOf,
   logPath,
   OUTPUT_PREFIX,
@@ -26,11 +28,13 @@ type ByteStream = ReadableStream<Uint8Array>;
 /** Reads the bytes of a download at its own pace. */
 type StreamConsumer<Result> = (bytes: ByteStream) => Promise<Result>;
 
-/** `result` can be shared: it has only the output and its receipt. `private` has the logs and everything else. */
+/** `result` can be shared: it has only the output, its receipt and any final checkpoint. `private` has the logs and everything else. */
 export type ArchiveKind = "result" | "private";
 
 const archiveOf = (path: string): ArchiveKind =>
-  path === RECEIPT_PATH || path.startsWith(OUTPUT_PREFIX) ? "result" : "private";
+  path === RECEIPT_PATH || path.startsWith(OUTPUT_PREFIX) || path.startsWith(CHECKPOINT_PREFIX)
+    ? "result"
+    : "private";
 
 /** The Unix file mode of a symbolic link. */
 const SYMLINK_MODE = 0o120777;
@@ -99,7 +103,18 @@ export function checkpointBytesOf({ status, sites = [status] }: RunView): number
   return sizes.length === 0 ? undefined : sizes.reduce((sum, size) => sum + size, 0);
 }
 
-const savedArchives = new WeakMap<object, Set<ArchiveKind | "checkpoint">>();
+/** Returns a reader for a success's whole result, with its final checkpoint in `checkpoint/`. */
+export const withCheckpoint =
+  (output: FileSource, checkpoint: FileSource): FileSource =>
+  async (sink) => {
+    await output(sink);
+    await checkpoint(checkpointSink(sink, true));
+  };
+
+/** What a user can save of a run. `whole` is the result with its final checkpoint. */
+export type Download = ArchiveKind | "checkpoint" | "whole";
+
+const savedArchives = new WeakMap<object, Set<Download>>();
 
 /**
  * Saves one of a run's archives. Once the user has all that may hold the run's work, it acknowledges the download, and
@@ -109,12 +124,13 @@ export async function downloadArchive(
   watch: Pick<RunViewStore, "view" | "reader">,
   source: FileSource,
   save: StreamConsumer<void>,
-  kind: ArchiveKind | "checkpoint",
+  kind: Download,
 ): Promise<void> {
   const { status, sites = [status] } = watch.view;
-  await streamZip(source, save, kind === "checkpoint" ? undefined : kind);
+  await streamZip(source, save, kind === "checkpoint" ? undefined : kind === "whole" ? "result" : kind);
   if (status?.result === undefined) return;
-  const saved = (savedArchives.get(watch) ?? new Set<typeof kind>()).add(kind);
+  const saved = savedArchives.get(watch) ?? new Set<Download>();
+  for (const part of kind === "whole" ? (["result", "checkpoint"] as const) : [kind]) saved.add(part);
   savedArchives.set(watch, saved);
   const { privateFiles, hasSnapshot } = extrasOf(watch.view);
   const hasPrivateWork = hasSnapshot || (privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES;

@@ -4,12 +4,13 @@ import { saveStream } from "../../ui/save-stream.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import {
-  type ArchiveKind,
   checkpointBytesOf,
+  type Download,
   downloadArchive,
   extrasOf,
   type FileSource,
   outputSourceOf,
+  withCheckpoint,
 } from "./transfer.ts";
 
 export const saveAsZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
@@ -34,18 +35,19 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
     ...(privateFiles ? ["private files"] : []),
   ];
   const checkpointBytes = checkpointBytesOf(view);
-  const save = async (kind: ArchiveKind | "checkpoint", name: string, bytes: number): Promise<void> => {
+  const save = async (kind: Download, name: string, bytes: number): Promise<void> => {
     if (watch === undefined) return;
-    const source: FileSource =
-      kind === "checkpoint"
-        ? (sink) => watch.reader.checkpoint(sink, onProgress)
-        : outputSourceOf(watch, onProgress);
+    const output = outputSourceOf(watch, onProgress);
+    const checkpoint: FileSource = (sink) => watch.reader.checkpoint(sink, onProgress);
+    const source =
+      kind === "whole" ? withCheckpoint(output, checkpoint) : kind === "checkpoint" ? checkpoint : output;
     await downloadArchive(watch, source, saveAsZip(name, bytes), kind);
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {
     start: mutate,
     startResult: () => mutate(() => save("result", run.name, listedBytes)),
+    startWhole: () => mutate(() => save("whole", run.name, listedBytes + (checkpointBytes ?? 0))),
     startPrivate: () => mutate(() => save("private", `${run.name}-private`, privateBytes)),
     startCheckpoint: () => mutate(() => save("checkpoint", `${run.name}-checkpoint`, checkpointBytes ?? 0)),
     /** The label of the private download. Undefined if it would be empty. */

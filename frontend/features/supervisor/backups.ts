@@ -13,7 +13,7 @@ import { openDatabase } from "../storage/open-database.ts";
 
 /** `entries` has the keys `RUN/SLOT/NAME`. `slots` has the Unix time of the last write, in milliseconds, for each `RUN/SLOT/`. */
 const SCHEMA = { name: "dekuper-backups", version: 1, stores: ["entries", "slots"], migrations: {} };
-/** How long the backup of a run that has ended without a result is retained. Providers retain their files as long. */
+/** How long a backup stays if no tab has deleted it, although its run has a result. */
 const RETENTION_MS = 7 * 24 * 3_600_000;
 
 type Release = () => void;
@@ -75,10 +75,11 @@ export class Backups {
       await this.#clearIfFree(String(slot));
   }
 
-  async deleteExpired(isActive: (id: Hex) => Promise<boolean>, now = Date.now()): Promise<void> {
+  /** `isNeeded` tells whether a run is active, or has no result. Its backup may then be the only copy of its work. */
+  async deleteExpired(isNeeded: (id: Hex) => Promise<boolean>, now = Date.now()): Promise<void> {
     for (const key of await awaitCommit(this.#store("slots").getAllKeys())) {
       const [slot, writtenAt] = [String(key), await awaitCommit<number>(this.#store("slots").get(key))];
-      if (now - writtenAt > RETENTION_MS && !(await isActive(slot.split("/")[0] as Hex)))
+      if (now - writtenAt > RETENTION_MS && !(await isNeeded(slot.split("/")[0] as Hex)))
         await this.#clearIfFree(slot);
     }
   }

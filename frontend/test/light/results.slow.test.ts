@@ -60,15 +60,12 @@ it("the app shows a run as done when its provider answers again after the end", 
     await page.goto(address);
   });
 
-  await t.test("and the provider keeps the final checkpoint until that is downloaded too", async () => {
-    await button(page, /^Download the final checkpoint/).waitFor();
+  await t.test("and its download has the final checkpoint, which the provider keeps until then", async () => {
+    await page.getByText(/^It includes the final checkpoint/).waitFor();
     await looksRight(page, "final-checkpoint");
-    await download(page, /^Download the result/);
-    await page.reload();
     assert.equal(await daysKept(page), 30);
-    await download(page, /^Download the result/);
-    const archive = await download(page, /^Download the final checkpoint/);
-    assert.match(readFileSync(archive, "latin1"), /final weights/);
+    const archive = await download(page, /^Download the result/);
+    assert.match(readFileSync(archive, "latin1"), /output\/report.*checkpoint\/model.*final weights/s);
     await page.getByText(/^The provider deletes the files on .*M\.$/).waitFor();
     assert.equal(await daysKept(page), 1);
   });

@@ -1,17 +1,15 @@
 import { homedir } from "node:os";
-import type { RunOverview } from "@dekuper/client";
 import { formatPathList } from "@dekuper/client/internal/runs";
 import type { LocalCopy } from "@dekuper/client/node/internal/storage";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
-import { formatBytes, formatTime, plural } from "../../output/format.ts";
+import { formatBytes, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import { shortRunId } from "../../runs/find-run.ts";
 
 const totalBytes = (copies: readonly LocalCopy[]): number =>
   copies.reduce((sum, { bytes }) => sum + bytes, 0);
-const formatDay = (time: number): string => formatTime(time).slice(0, 10);
 const formatRunNames = (copies: readonly LocalCopy[]): string =>
   formatPathList(
     copies.map((copy) => (copy.name === null ? shortRunId(copy) : `${copy.name} (${shortRunId(copy)})`)),
@@ -19,10 +17,10 @@ const formatRunNames = (copies: readonly LocalCopy[]): string =>
 const describeCheckpoints = (copies: readonly LocalCopy[]): string =>
   `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${formatRunNames(copies)}`;
 
-/** `dekuper copies`: lists the checkpoints, inputs and logs stored on this machine, and when they expire. */
+/** `dekuper copies`: lists the checkpoints, inputs and logs stored on this machine. */
 export const list: Handler = async (context) => {
   const { copies: kept, folder } = await context.dekuper();
-  await kept.expire(() => undefined); // no expiry warning is needed, because the table shows the dates
+  await kept.expire(() => undefined); // the table is reminder enough
   const copies = await kept.list();
   const [saved, others] = [true, false].map((has) =>
     copies.filter(({ hasCheckpoint }) => hasCheckpoint === has),
@@ -37,10 +35,9 @@ export const list: Handler = async (context) => {
         shortRunId(copy),
         copy.state.replace("-", " "),
         formatBytes(copy.bytes),
-        copy.keptUntil === null ? (copy.state === "in-use" ? "-" : "cleared") : formatDay(copy.keptUntil),
       ]);
       if (rows.length > 0) {
-        printTable(out, [...columns, { title: "SIZE", right: true }, { title: "KEPT UNTIL" }], rows);
+        printTable(out, [...columns, { title: "SIZE", right: true }], rows);
         out.line();
       }
       if (others.length > 0)
@@ -50,7 +47,9 @@ export const list: Handler = async (context) => {
       out.paragraph(`Total: ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
       const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
       if (ended !== undefined)
-        out.paragraph("Providers keep a run for 30 days at most. After that, these are the only copies.");
+        out.paragraph(
+          "Checkpoints stay until you clear them. Providers keep a run for 30 days at most, and after that these are the only copies.",
+        );
       out.next(
         ...(ended === undefined ? [] : [`dekuper fetch ${shortRunId(ended)} --checkpoint`]),
         ...(copies.some(({ state }) => state !== "in-use") ? ["dekuper copies clear"] : []),
@@ -100,61 +99,24 @@ export const clear: Handler = async (context, texts) => {
   };
 };
 
-/** Says how long the checkpoint of a run that has succeeded stays on this machine. Undefined if there is none. */
-export async function describeRetention(
-  context: CommandContext,
-  run: RunOverview,
-): Promise<string | undefined> {
-  const { copies } = await context.dekuper();
-  // A result that has been paid for must not be hidden by a failure here. The next run tells the user instead.
-  const until = run.local && (await copies.announceRetention(run.local).catch(() => undefined));
-  return until === undefined
-    ? undefined
-    : `checkpoint${until === null ? "" : ` until ${formatDay(until)}`}: \`dekuper fetch ${shortRunId(run)} --checkpoint\``;
-}
+/** Smaller checkpoints are not worth a reminder. */
+const MIN_REMINDED_BYTES = 2 ** 30;
 
-function describeExpiry(copies: readonly LocalCopy[], reason: string): string | undefined {
-  const [first, second] = copies;
-  if (first === undefined) return undefined;
-  const day = formatDay(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
-  return (
-    `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. ${reason} ` +
-    `\`dekuper fetch ${second ? "RUN" : shortRunId(first)} --checkpoint\` saves one, and \`dekuper copies\` lists all.`
-  );
-}
-
-/**
- * Deletes expired local copies after a run, and warns of unfinished work that expires soon. A finished training whose result
- * lines nobody has seen gets a note, because no checkpoint is deleted unannounced.
- */
+/** Deletes expired inputs and logs after a run. Checkpoints never expire, so it names the large ones once when they are old. */
 export async function expireLocalCopies(
   context: CommandContext,
   answer: CommandResult,
 ): Promise<CommandResult> {
-  const told: { expiring?: string; retention?: string } = {};
-  const isUnfinished = ({ state, isContinued }: LocalCopy): boolean => state !== "done" && !isContinued;
-  const tell = (copies: readonly LocalCopy[]): void => {
-    const warning = describeExpiry(
-      copies.filter(isUnfinished),
-      "No other copy of that unfinished work is left by then.",
-    );
-    const note = describeExpiry(
-      copies.filter((copy) => !isUnfinished(copy)),
-      "Result folders stay.",
-    );
+  const told: { retention?: string } = {};
+  const remind = (copies: readonly LocalCopy[]): void => {
+    if (totalBytes(copies) < MIN_REMINDED_BYTES) return;
+    told.retention =
+      `This machine still keeps ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. ` +
+      "`dekuper copies clear RUN` frees the space.";
     context.progress.clear();
-    if (warning !== undefined) {
-      context.out.warn(warning);
-      told.expiring = warning;
-    }
-    if (note !== undefined) {
-      context.out.remark(note);
-      told.retention = note;
-    }
+    context.out.remark(told.retention);
   };
   const { copies } = await context.dekuper();
-  await copies.expire(tell).catch(() => undefined);
-  return (told.expiring ?? told.retention)
-    ? { ...answer, json: { ...(answer.json as object), ...told } }
-    : answer;
+  await copies.expire(remind).catch(() => undefined);
+  return told.retention ? { ...answer, json: { ...(answer.json as object), ...told } } : answer;
 }

@@ -20,7 +20,6 @@ import { failureStepsOf, membersJson, printMembers } from "../../runs/member-tab
 import type { Reporter } from "../../runs/reporter.ts";
 import { describeWarmMachine, runSecondsOf } from "../../runs/run-view.ts";
 import { standByForLoop, standByForRerun } from "../../runs/standby-launch.ts";
-import { describeRetention } from "./copies.ts";
 import { explainEnd } from "./explain-end.ts";
 import {
   describeFolder,
@@ -121,7 +120,6 @@ export async function followToEnd(
   const own = local?.launched;
   const model = await tunedModelOf(delivery);
   const followUp = await followUpResultOf(delivery);
-  const retention = await describeRetention(context, run);
   const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
@@ -140,7 +138,6 @@ export async function followToEnd(
       canResume,
       advice: advice ?? null,
       ...resultJson(delivery, market.network),
-      ...(retention && { expiring: `This machine keeps the ${retention}.` }),
       ...(model && { model: model.json }),
       ...followUp?.json,
       ...(group && { name: group.name, members: membersJson(group) }),
@@ -175,7 +172,6 @@ export async function followToEnd(
         ["error", error],
         ["cause", advice?.cause],
         ["folder", describeFolder(out, delivery)],
-        ["saved", retention],
         ...(out.isVerbose ? details : [["copy", delivery.copiedTo] as const]),
         ["kept", isWarm ? describeWarmMachine(run, warmUntil, token) : undefined],
       ]);

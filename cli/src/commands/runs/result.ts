@@ -46,6 +46,9 @@ export function resultJson(result: Delivery, { deployment }: Network) {
       },
     }),
     files,
+    ...(result.checkpoint && {
+      checkpoint: { ...result.checkpoint, skipped: skippedJson(result.checkpoint) },
+    }),
     ...(result.privateFiles && {
       privateFiles: { ...result.privateFiles, path: join(outputPath, "../private") },
     }),
@@ -96,9 +99,11 @@ export function describeOutcome(out: Terminal, result: Delivery, words?: string)
   return out.paint(statement.outcome === "Success" ? "green" : "red", text);
 }
 
-export function describeFolder(out: Terminal, { outputPath, files, privateFiles }: Delivery): string {
+export function describeFolder(out: Terminal, result: Delivery): string {
+  const { outputPath, files, checkpoint, privateFiles } = result;
   const contents = [
     files.length > 0 && `${plural(files.length, "file")} in output/`,
+    checkpoint && `${plural(checkpoint.files.length, "file")} in checkpoint/`,
     privateFiles && `${plural(privateFiles.count, "file")} in private/`,
   ].filter(Boolean);
   return `${out.bold(displayPath(join(outputPath, "..")))} (${contents.join(", ") || "no output files"})`;
@@ -106,11 +111,13 @@ export function describeFolder(out: Terminal, { outputPath, files, privateFiles 
 
 /** Returns the rows that say where each part of a result is, and how it was checked. */
 export function resultFields(out: Terminal, result: Delivery, id: string): Field[] {
-  const { results, outputPath, logPath, copiedTo, files, missing } = result;
+  const { results, outputPath, checkpoint, privateFiles, logPath, copiedTo, files, missing } = result;
   const signers = results.length === 1 ? "provider" : "providers";
-  const unsigned = result.privateFiles?.count ? "the log and private/ are" : "the log is";
+  const others = [...(checkpoint ? ["checkpoint/"] : []), ...(privateFiles?.count ? ["private/"] : [])];
+  const unsigned = `${new Intl.ListFormat("en-GB").format(["the log", ...others])} ${others.length > 0 ? "are" : "is"}`;
   return [
     ["output", out.bold(displayPath(outputPath))],
+    ["checkpoint", checkpoint && displayPath(checkpoint.path)],
     ["snapshot", snapshotPathOf(result)],
     ["log", displayPath(logPath)],
     ["receipt", describeReceipt(result)],
@@ -155,6 +162,8 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
     if (isCut) out.warningParagraph(`A save was cut short. ${text}`);
     else out.noteParagraph(text);
   }
+  const leftOut = result.checkpoint?.skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`) ?? [];
+  if (leftOut.length > 0) out.warningParagraph(`checkpoint/ lacks ${formatPathList(leftOut)}.`);
   if (result.snapshot?.isSkipped)
     out.noteParagraph("The final checkpoint was skipped. --resume takes the last snapshot before the end.");
   if (result.withheldFiles)

@@ -44,12 +44,15 @@ describe("a result", () => {
     await until(`the end of ${name}`, async () => (await market.listed(name)).state === "completed");
   }
 
-  /** Fills the disk of the checkpoints, and returns a function that frees it. */
-  function fillCheckpointDisk(t: TestContext): () => void {
+  /** Fills the disk once a result has arrived in `folder`, and the state folder's too unless `hasRoomForCopies`. */
+  function fillDisks(t: TestContext, folder: string, hasRoomForCopies = false): () => void {
     const { statfsSync } = fs;
+    const isAwaitingCheckpoint = (path: string): boolean =>
+      fs.existsSync(`${path}/.dekuper/checkpoint/incoming`);
     const { mock } = t.mock.method(fs, "statfsSync", (path: string) => ({
       ...statfsSync(path),
-      ...(path.includes("/checkpoints") && { bavail: 0 }),
+      ...(path.includes("/checkpoints") && !hasRoomForCopies && { bavail: 0 }),
+      ...(path === place(folder) && isAwaitingCheckpoint(path) && { bavail: 0 }),
     }));
     syncBuiltinESMExports();
     const free = (): void => {
@@ -61,12 +64,20 @@ describe("a result", () => {
   }
 
   it("comes with its final checkpoint, and only then may the provider delete it", async () => {
-    assert.equal((await market.run(["run", await market.task("whole", SAVES)])).code, 0);
-    assert.deepEqual([await hasCheckpoint("whole"), await isAcknowledged("whole")], [true, true]);
+    assert.equal((await market.run(["run", await market.task("whole", SAVES), "--to", "whole"])).code, 0);
+    assert.equal(await read("whole/checkpoint/model"), "final\n");
+    assert.deepEqual([await hasCheckpoint("whole"), await isAcknowledged("whole")], [false, true]);
+  });
+
+  it("leaves its checkpoint among this machine's copies if only they have room", async (t) => {
+    fillDisks(t, "tight", true);
+    const said = await text("run", await market.task("tight", SAVES), "--to", "tight");
+    assert.match(said, /result folder lacks the final checkpoint.*--checkpoint --to FOLDER/);
+    assert.deepEqual([await hasCheckpoint("tight"), await isAcknowledged("tight")], [true, true]);
   });
 
   it("is not acknowledged while its checkpoint does not fit, and the error says how long it is kept", async (t) => {
-    fillCheckpointDisk(t);
+    fillDisks(t, "large");
     const { code, stderr } = await market.run(["run", await market.task("large", SAVES), "--to", "large"]);
     assert.equal(code, 1);
     assert.match(
@@ -95,7 +106,10 @@ describe("a result", () => {
     assert.equal(await isAcknowledged("orphan"), false);
 
     assert.equal((await market.run(["fetch", "orphan"])).code, 0);
-    assert.deepEqual([await hasCheckpoint("orphan"), await isAcknowledged("orphan")], [true, true]);
+    assert.deepEqual(
+      [await read("orphan/checkpoint/model"), await isAcknowledged("orphan")],
+      ["final\n", true],
+    );
     assert.doesNotMatch((await text("status")) + (await third.run("status")), /downloaded/);
   });
 

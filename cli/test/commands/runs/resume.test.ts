@@ -72,28 +72,25 @@ describe("dekuper run --resume", () => {
       },
     );
 
-    await t.test(
-      "shows this machine's checkpoints with their end, and clears them only when told to",
-      async () => {
-        type Listed = { copies: { id: string; state: string; hasCheckpoint: boolean }[] };
-        const saved = async () =>
-          (await market.run(["copies", "--json"])).json<Listed>().copies.filter((copy) => copy.hasCheckpoint);
-        const copies = await saved();
-        assert.deepEqual(
-          copies.map(({ state }) => state),
-          ["unfinished", "unfinished", "unfinished"],
-        );
-        const oldest = copies.at(-1)?.id.slice(0, 10) ?? "";
-        const row = new RegExp(`^count +${oldest} +unfinished +[\\d.]+ \\w+ +\\d{4}-\\d\\d-\\d\\d$`, "m");
-        assert.match((await market.run(["copies"])).stdout, row);
-        assert.notEqual((await market.run(["copies", "clear", oldest])).code, 0);
-        assert.match(
-          (await market.run(["copies", "clear", oldest, "--yes"])).stdout,
-          /with the checkpoint of count/,
-        );
-        assert.deepEqual(await saved(), copies.slice(0, -1));
-      },
-    );
+    await t.test("shows this machine's checkpoints, and clears them only when told to", async () => {
+      type Listed = { copies: { id: string; state: string; hasCheckpoint: boolean }[] };
+      const saved = async () =>
+        (await market.run(["copies", "--json"])).json<Listed>().copies.filter((copy) => copy.hasCheckpoint);
+      const copies = await saved();
+      assert.deepEqual(
+        copies.map(({ state }) => state),
+        ["unfinished", "unfinished", "unfinished"],
+      );
+      const oldest = copies.at(-1)?.id.slice(0, 10) ?? "";
+      const row = new RegExp(`^count +${oldest} +unfinished +[\\d.]+ \\w+$`, "m");
+      assert.match((await market.run(["copies"])).stdout, row);
+      assert.notEqual((await market.run(["copies", "clear", oldest])).code, 0);
+      assert.match(
+        (await market.run(["copies", "clear", oldest, "--yes"])).stdout,
+        /with the checkpoint of count/,
+      );
+      assert.deepEqual(await saved(), copies.slice(0, -1));
+    });
 
     await t.test("asks before it resumes without the checkpoint that the run had saved", async () => {
       await market.node.forget();

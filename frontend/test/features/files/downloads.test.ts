@@ -15,6 +15,7 @@ import {
   type FileSource,
   outputSourceOf,
   streamZip,
+  withCheckpoint,
 } from "../../../features/files/transfer.ts";
 
 type Arguments = Parameters<typeof downloadArchive>;
@@ -71,6 +72,7 @@ describe("downloading a result", () => {
     const view = { ...ended, sites: [{ ...signed("0xa"), checkpoint: { size: 5 } }] };
     assert.deepEqual(await toldAfter(view, read, ["result", "private"]), []);
     assert.equal((await toldAfter(view, read, ["result", "checkpoint"])).length, 1);
+    assert.equal((await toldAfter(view, read, ["whole"])).length, 1);
   });
 
   it("confirms nothing for a run that was launched elsewhere", async () => {
@@ -108,5 +110,21 @@ it("the result's archive verifies as it is, from the provider or the browser's c
   assert.deepEqual(
     (await zipEntries(await zip(provider, "private"))).map(({ path }) => path),
     ["log", "private/home/.netrc", "snapshot/model.pt"],
+  );
+});
+
+it("the archive of a success has its final checkpoint, which a check of the receipt names as unchecked", async () => {
+  const { fetch } = await aSignedRun({ workers: [{ files: folderOf({ "metrics.json": "1" }) }] });
+  const checkpoint: FileSource = async (sink) =>
+    (await sink.file({ path: "output/model.pt", mode: 0o644, mtime: 0, content: "0x" })).close();
+  const blob = await streamZip(
+    withCheckpoint(fetch, checkpoint),
+    (bytes) => new Response(bytes).blob(),
+    "result",
+  );
+  const { selection } = await selectArchive(blobFile("run.zip", blob));
+  assert.deepEqual(
+    [selection.entries.map(({ path }) => path), selection.unchecked],
+    [["output/metrics.json"], ["checkpoint/model.pt"]],
   );
 });

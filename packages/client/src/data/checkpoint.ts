@@ -17,6 +17,7 @@ import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { transfersWith } from "../transport/transfers.ts";
 import { chunkSizesOf } from "./chunk-sizes.ts";
+import type { OutputCopy } from "./output-copy.ts";
 
 /** A checkpoint of all workers, whose chunks are stored on this client. */
 export interface StoredCheckpoint extends BundleInfo {
@@ -24,6 +25,14 @@ export interface StoredCheckpoint extends BundleInfo {
   readonly parts: readonly { readonly name: Digest; readonly size: number }[];
   /** The last training step in the run's log when the checkpoint was copied. */
   readonly step?: number | undefined;
+}
+
+/** Identifies one site's checkpoint, and says when it was saved. */
+export type SaveInfo = Pick<StoredCheckpoint, "digest" | "takenAt" | "step">;
+
+/** A final checkpoint that this client has as plain files. `copy` has those of all sites. */
+export interface UnpackedCheckpoint extends SaveInfo {
+  readonly copy: OutputCopy;
 }
 
 /** Client-side storage for a run's newest checkpoint, as encrypted chunks. */
@@ -47,6 +56,8 @@ export interface CheckpointStore {
   previous?(): Promise<StoredCheckpoint | undefined>;
   /** Returns the checkpoint from before a restart lost training steps, if the store retains it until the run has caught up. */
   earlier?(): Promise<StoredCheckpoint | undefined>;
+  /** @internal Returns the final checkpoint from the run's result folder, if it is still as it was delivered. */
+  unpacked?(): Promise<UnpackedCheckpoint | undefined>;
 }
 
 /** Returns the checkpoint store for one site of a run. */
@@ -55,6 +66,10 @@ export type Checkpoints = (site: number) => CheckpointStore;
 /** Returns the most that one site's checkpoint can take, in bytes. More is refused, so that no node fills this client's disk. */
 export const checkpointLimitOf = (spec: TaskSpec | undefined): number =>
   spec ? 2 * spec.resources.storageMiB * 2 ** 20 * workersOfSite(spec) : Number.POSITIVE_INFINITY;
+
+/** Returns the spec with which to `download` a checkpoint, whose size the task's storage limits. */
+export const checkpointSpecOf = (spec: TaskSpec | undefined): TaskSpec | undefined =>
+  spec && { ...spec, output: { maxBytes: spec.resources.storageMiB * 2 ** 20 } };
 
 /**
  * Downloads a checkpoint into the store, and returns a function that commits it as the newest. A `fetch` can do so while

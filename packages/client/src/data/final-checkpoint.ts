@@ -14,9 +14,27 @@ import {
 import { timeoutSignal } from "../base/clock.ts";
 import type { RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
+import type { SaveInfo } from "./checkpoint.ts";
+import type { DownloadSummary } from "./download.ts";
+import type { ResultSink } from "./sink.ts";
 
 /** The last status of each site of a run. Undefined for a provider that has not answered. */
 export type SiteStatuses = readonly (RunStatus | undefined)[];
+
+/** The final checkpoint in a result folder. The paths of its files are relative to `path`. */
+export interface DeliveredCheckpoint extends Pick<DownloadSummary, "files" | "skipped"> {
+  readonly path: string;
+}
+
+/** The place for a final checkpoint beside its result. */
+export interface CheckpointDestination {
+  readonly path: string;
+  /** Calls `download`, which must commit the sink. `spared` says where the user's files that were in the way have gone. */
+  write(
+    saves: readonly (SaveInfo | null)[],
+    download: (sink: ResultSink) => Promise<DownloadSummary>,
+  ): Promise<DownloadSummary & { readonly spared: readonly string[] }>;
+}
 
 /** How long to wait for a node to accept the acknowledgement of a download. */
 const ACKNOWLEDGE_TIMEOUT_MS = 5_000;

@@ -190,8 +190,13 @@ const SNAPSHOT_SHADOWED_PREFIX = ".dekuper/snapshot-working/";
 /** Where a result stores what commands wrote into their home and temporary folders. These files may hold credentials. */
 export const PRIVATE_PREFIX = "private/";
 
+/** Where a result stores the CHECKPOINT_DIR of a success. No provider signs these files. */
+export const CHECKPOINT_PREFIX = "checkpoint/";
+export const CHECKPOINT_METADATA_FOLDER = ".dekuper/checkpoint";
+export const CHECKPOINT_SHADOWED_PREFIX = ".dekuper/checkpoint/working/";
+
 /** Where an entry of a result belongs in the workers' trees. The path begins with `worker-1/` and so on for all but the first. */
-interface RestartPlace {
+export interface RestartPlace {
   readonly path: string;
   readonly isShadowed: boolean;
 }
@@ -215,10 +220,14 @@ export function restartLocatorOf(paths: readonly string[]): (path: string) => Re
 }
 
 /** Redirects a download into another folder of a sink. With `hasBegun`, it adds to the version that is already in progress. */
-export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
+export function subfolderSink(
+  folder: string,
+  sink: ResultSink,
+  hasBegun: boolean,
+  shadowedFolder = SNAPSHOT_SHADOWED_PREFIX,
+): ResultSink {
   const placed = (path: string): string => {
-    if (path.startsWith(SHADOWED_PREFIX))
-      return SNAPSHOT_SHADOWED_PREFIX + path.slice(SHADOWED_PREFIX.length);
+    if (path.startsWith(SHADOWED_PREFIX)) return shadowedFolder + path.slice(SHADOWED_PREFIX.length);
     if (path.startsWith(PRIVATE_PREFIX)) return PRIVATE_PREFIX + folder + path.slice(PRIVATE_PREFIX.length);
     return folder + path.slice(OUTPUT_PREFIX.length);
   };
@@ -238,6 +247,10 @@ export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolea
     ...(sink.copy && { copy: async () => sink.copy?.() }),
   };
 }
+
+/** Redirects the download of a checkpoint into a sink's `checkpoint/`. */
+export const checkpointSink = (sink: ResultSink, hasBegun: boolean): ResultSink =>
+  subfolderSink(CHECKPOINT_PREFIX, sink, hasBegun, CHECKPOINT_SHADOWED_PREFIX);
 
 /** Returns the path of a worker's log within a result. */
 export function logPath(rank: number): string {

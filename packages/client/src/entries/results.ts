@@ -4,6 +4,8 @@ export { fetchSpec } from "../data/fetch-spec.ts";
 export { deletionTimeOf, finalCheckpointOf } from "../data/final-checkpoint.ts";
 export {
   type ByteSink,
+  CHECKPOINT_PREFIX,
+  checkpointSink,
   logPath,
   OUTPUT_PREFIX,
   RECEIPT_PATH,

@@ -31,6 +31,12 @@ interface CheckpointStoreOptions {
   lender?(): Promise<string | undefined>;
 }
 
+interface CheckpointFolder extends CheckpointStore {
+  dropPrevious(parts?: ReadonlySet<Digest>): Promise<void>;
+  /** Deletes the last two checkpoints. Returns true if one from before a restart remains. */
+  dropLastTwo(): Promise<boolean>;
+}
+
 /**
  * Stores a run's last two checkpoints in a folder, with a file for each encrypted chunk and a manifest for each
  * checkpoint. If the training step goes backwards, the checkpoint from before is also retained until training passes its
@@ -39,7 +45,7 @@ interface CheckpointStoreOptions {
 export function openCheckpointStore(
   folder: string,
   { within = folder, lender }: CheckpointStoreOptions = {},
-): CheckpointStore & Required<Pick<CheckpointStore, "dropPrevious">> {
+): CheckpointFolder {
   const pathOf = (part: Digest) => join(folder, part);
   const listOf = (name: string) => join(folder, `${name}.json`);
   const [newest, previous, earlier] = [listOf("newest"), listOf("previous"), listOf("earlier")];
@@ -74,6 +80,11 @@ export function openCheckpointStore(
     isCopying: true,
     retain,
     dropPrevious,
+    dropLastTwo: async () => {
+      await rm(newest, { force: true });
+      await dropPrevious();
+      return readIntactManifest(earlier) !== undefined;
+    },
     expect: async (parts, bytes) => {
       const lent = await lender?.();
       let here = 0;

@@ -5,7 +5,7 @@
  */
 
 import { lstat, readdir } from "node:fs/promises";
-import { join } from "node:path";
+import { join, relative, sep } from "node:path";
 import { DekuperError, formatBytes, inParallel, msg, option } from "@dekuper/protocol";
 
 /** What a file, folder or symlink counts for apart from its content, so that empty ones are limited too. */
@@ -50,12 +50,20 @@ export class FolderQuota {
   }
 }
 
-/** Measures a folder without following symlinks. The holes of sparse files do not count. */
+/** A run has only one final checkpoint, and the task's storage limits it. */
+const CHECKPOINT_FOLDER = /^(earlier-\d+\/)?(\.dekuper\/)?checkpoint$/;
+
+/** Measures a folder without following symlinks. The holes of sparse files and the checkpoints do not count. */
 async function sizeOf(root: string): Promise<number> {
   let bytes = 0;
   const folders = [root];
   for (const folder of folders)
     await inParallel((await readdir(folder).catch(skipUsersEntry)) ?? [], PARALLEL_STATS, async (name) => {
+      if (
+        name === "checkpoint" &&
+        CHECKPOINT_FOLDER.test(relative(root, join(folder, name)).replaceAll(sep, "/"))
+      )
+        return;
       const facts = await lstat(join(folder, name)).catch(skipUsersEntry);
       bytes += ENTRY_BYTES;
       if (facts?.isDirectory()) folders.push(join(folder, name));

@@ -1,7 +1,8 @@
 /**
  * Writes a run's output into a local folder, and updates it as newer snapshots arrive. Files are downloaded into a staging
  * folder and moved into place by `commit`. A state file lists what was written, so unchanged files are not downloaded
- * again. An update replaces or deletes only what an earlier one wrote, and moves the user's edits into `earlier-N/`.
+ * again. An update replaces or deletes only what an earlier one wrote. It moves the user's edits into `earlier-N/`, and so
+ * it does with the files of a success, when a run that resumes it has the same folder.
  */
 
 import {
@@ -25,6 +26,7 @@ import { type Hex, stringToBytes } from "viem";
 import type { EntryOrigin, OutputCopy } from "../data/output-copy.ts";
 import {
   type ByteSink,
+  logPath,
   METADATA_FOLDER,
   type NewPodStart,
   OUTPUT_PREFIX,
@@ -47,6 +49,7 @@ import {
 import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit, updateGitIgnore } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
 import { localPathIn, localSymlinkTarget } from "./place-in.ts";
+import { freeEarlierName, mayHoldSuccess, setCheckpointAside } from "./set-aside.ts";
 import { haveSameBytes, openStagedFile } from "./staged-file.ts";
 
 /**
@@ -81,14 +84,17 @@ const STATE_ENTRY_BYTES = 512;
 export class FolderSink implements ResultSink {
   /**
    * The absolute path of the result folder. It contains `output/`, `log` and `receipt.json`, plus `logs/` if there are several workers,
-   * and `earlier-1/` for files that a restart or the user has changed.
+   * and `earlier-1/` for files that a restart, a later run or the user has changed.
    */
   readonly folder: string;
   /** @internal */
   readonly takesReceipt: boolean = true;
   /** @internal */
   readonly spared: string[] = [];
-  private readonly incoming: string;
+  /** @internal */
+  protected readonly incoming: string;
+  /** The subfolder for the state file and for incomplete files. */
+  private readonly metadata: string;
   private readonly quota: FolderQuota;
   private readonly isReplaced: boolean;
   private state: FolderState | undefined;
@@ -102,9 +108,15 @@ export class FolderSink implements ResultSink {
   /** True if the next version lacks a lost provider's files. */
   private isPartial = false;
 
-  constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
+  constructor(
+    folder: string,
+    state: FolderState | undefined,
+    isReplaced: boolean,
+    metadata = METADATA_FOLDER,
+  ) {
     this.folder = folder;
-    this.incoming = join(folder, METADATA_FOLDER, "incoming");
+    this.metadata = metadata;
+    this.incoming = join(folder, metadata, "incoming");
     this.quota = new FolderQuota(folder);
     this.state = state;
     this.starts = [...(state?.starts ?? [])];
@@ -197,6 +209,7 @@ export class FolderSink implements ResultSink {
   }
 
   private async show(): Promise<void> {
+    await this.retainSuccess();
     const names = new Set([...this.next.keys(), ...this.files.map(({ path }) => path)]);
     const preserved = new Set(this.state?.preserved);
     this.aside = undefined;
@@ -224,8 +237,28 @@ export class FolderSink implements ResultSink {
       preserved: [...preserved].filter((path) => !path.startsWith(OUTPUT_PREFIX)),
     };
     this.state = { ...this.state, salt: this.salt, entries, starts: [...this.starts], ...retained };
-    await writeState(this.folder, this.state);
+    await writeState(this.folder, this.state, this.metadata);
     await rm(this.incoming, { recursive: true, force: true });
+  }
+
+  /** If this commit would change the result of a success, marks its files, so that each is moved before it is overwritten. */
+  private async retainSuccess(): Promise<void> {
+    const { state } = this;
+    // Only a result has a log. A snapshot does not.
+    if (state?.entries[logPath(0)] === undefined) return;
+    const next = new Map(this.files.map(({ path, content }) => [path, content]));
+    const files = Object.entries(state.entries).flatMap(([path, entry]) =>
+      entry.kind === "file" && !path.startsWith(METADATA_FOLDER) ? { path, content: entry.content } : [],
+    );
+    const isChanged = files.some(({ path, content }) => next.get(path) !== content);
+    if (!isChanged || !(await mayHoldSuccess(this.folder))) return;
+    const earlier = { ...state.earlier };
+    // An interrupted commit or the later run's first pod may have chosen the subfolder already.
+    const aside = earlier[RECEIPT_PATH] ?? earlier[logPath(0)] ?? this.freeName();
+    for (const { path } of files) earlier[path] ??= aside;
+    this.state = { ...state, earlier };
+    await writeState(this.folder, this.state, this.metadata);
+    await setCheckpointAside(this.folder, aside);
   }
 
   async preserve(start?: NewPodStart): Promise<void> {
@@ -238,7 +271,7 @@ export class FolderSink implements ResultSink {
       ([path, { kind }]) => kind !== "link" && path !== RECEIPT_PATH,
     );
     const earlier = { ...this.state.earlier };
-    const aside = await this.freeName(new Set(Object.values(earlier)));
+    const aside = this.freeName();
     for (const [path, entry] of start === undefined ? [] : entries) {
       if (entry.kind !== "file" || path.startsWith(METADATA_FOLDER)) continue;
       // A file that the user edited is never restored to the worker, and a log always starts afresh.
@@ -250,7 +283,7 @@ export class FolderSink implements ResultSink {
     }
     const preserved = entries.map(([path]) => path);
     this.state = { ...this.state, preserved, earlier, starts: [...this.starts] };
-    await writeState(this.folder, this.state);
+    await writeState(this.folder, this.state, this.metadata);
   }
 
   copy(): Promise<OutputCopy | undefined> {
@@ -270,12 +303,18 @@ export class FolderSink implements ResultSink {
     return { folder: this.folder, what: "The download", bytes, hint };
   }
 
-  private readonly failed = (error: unknown): never => {
+  /** @internal */
+  protected readonly failed = (error: unknown): never => {
     throw translateDiskError(error, this.need(this.expected));
   };
 
-  /** Returns the temporary path of a file before `commit`. */
-  private placeOf({ path, content }: ResultFile): string {
+  /** @internal Returns where a file that the sink has is, before `commit`. */
+  protected async locate(file: ResultFile): Promise<string> {
+    return (await this.isInPlace(file)) ? localPathIn(this.folder, file.path) : this.placeOf(file);
+  }
+
+  /** @internal Returns the temporary path of a file before `commit`. */
+  protected placeOf({ path, content }: ResultFile): string {
     return join(this.incoming, digestOf(stringToBytes(`${content} ${path}`)));
   }
 
@@ -288,8 +327,7 @@ export class FolderSink implements ResultSink {
       ? [PRIVATE_PREFIX + SNAPSHOT_PREFIX, PRIVATE_PREFIX]
       : [SNAPSHOT_PREFIX, OUTPUT_PREFIX];
     if (!file.path.startsWith(from)) return false;
-    const twin = { ...file, path: to + file.path.slice(from.length) };
-    const source = (await this.isInPlace(twin)) ? localPathIn(this.folder, twin.path) : this.placeOf(twin);
+    const source = await this.locate({ ...file, path: to + file.path.slice(from.length) });
     const place = this.placeOf(file);
     this.quota.add(ENTRY_BYTES + (file.size ?? 0));
     return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)
@@ -325,12 +363,8 @@ export class FolderSink implements ResultSink {
     return { kind: "file", content, mode, mtime, onDisk: { size, mtimeMs }, origin };
   }
 
-  /** Returns the name of a new subfolder for earlier files. */
-  private async freeName(reserved: ReadonlySet<string>): Promise<string> {
-    for (let number = 1; ; number++) {
-      const name = `earlier-${number}`;
-      if (!reserved.has(name) && (await tryLstat(join(this.folder, name))) === undefined) return name;
-    }
+  private freeName(): string {
+    return freeEarlierName(this.folder, [...new Set(Object.values(this.state?.earlier ?? {}))]);
   }
 
   /** Moves a file that `preserve` has marked into its `earlier-N` folder, at most once. */
@@ -360,7 +394,7 @@ export class FolderSink implements ResultSink {
 
   /** Moves a file into this commit's `earlier-N` folder, and returns its new path. */
   private async moveAside(path: string): Promise<string> {
-    this.aside ??= await this.freeName(new Set(Object.values(this.state?.earlier ?? {})));
+    this.aside ??= this.freeName();
     await this.moveInto(this.aside, path);
     return `${this.aside}/${path}`;
   }

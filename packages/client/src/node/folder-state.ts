@@ -51,12 +51,19 @@ const STATE_FORMAT: RecordFormat<FolderState> = {
 };
 
 /** Returns undefined if the folder contains no result. Throws `VERSION_UNSUPPORTED` or `STATE_DAMAGED`. */
-export async function readState(folder: string): Promise<FolderState | undefined> {
-  return readRecord(STATE_FORMAT, join(folder, METADATA_FOLDER, "state.json"));
+export async function readState(
+  folder: string,
+  metadata = METADATA_FOLDER,
+): Promise<FolderState | undefined> {
+  return readRecord(STATE_FORMAT, join(folder, metadata, "state.json"));
 }
 
-export async function writeState(folder: string, state: FolderState): Promise<void> {
-  writeRecord(STATE_FORMAT, join(folder, METADATA_FOLDER, "state.json"), state);
+export async function writeState(
+  folder: string,
+  state: FolderState,
+  metadata = METADATA_FOLDER,
+): Promise<void> {
+  writeRecord(STATE_FORMAT, join(folder, metadata, "state.json"), state);
 }
 
 /** Returns the result folders that contain any of these absolute paths. `salt` is missing if a folder's state is unreadable. */

@@ -1,7 +1,13 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { METADATA_FOLDER, PRIVATE_PREFIX, RECEIPT_PATH, RECORD_PREFIX } from "../data/sink.ts";
+import {
+  CHECKPOINT_PREFIX,
+  METADATA_FOLDER,
+  PRIVATE_PREFIX,
+  RECEIPT_PATH,
+  RECORD_PREFIX,
+} from "../data/sink.ts";
 import { findGitRoot } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
@@ -17,9 +23,11 @@ const RELEASED_RULES = `# The result of a run of Dekuper. To commit it, delete t
 `;
 /** What releases up to 0.6.0 wrote. */
 const LATER_RULES = `${RELEASED_RULES}/snapshot/\n/${PRIVATE_PREFIX}\n/${RECEIPT_PATH}\n`;
-const EARLIER_RULES: readonly string[] = [RELEASED_RULES, LATER_RULES];
+/** What release 0.7.0 wrote. */
+const RULES_WITH_RECORD = `${LATER_RULES}/${RECORD_PREFIX}\n`;
+const EARLIER_RULES: readonly string[] = [RELEASED_RULES, LATER_RULES, RULES_WITH_RECORD];
 /** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
-const RULES = `${LATER_RULES}/${RECORD_PREFIX}\n`;
+const RULES = `${RULES_WITH_RECORD}/${CHECKPOINT_PREFIX}\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string, rules = RULES): Promise<void> {
@@ -33,7 +41,7 @@ export async function keepOutOfProject(folder: string): Promise<void> {
   await hideFromGit(folder, "# Files of a run of Dekuper. To commit them, delete this file.\n*\n");
 }
 
-/** Replaces the rules of an earlier release, under which git would offer `private/` or `record/` for a commit. */
+/** Replaces the rules of an earlier release, under which git would offer `private/`, `record/` or `checkpoint/` for a commit. */
 export async function updateGitIgnore(folder: string): Promise<void> {
   const file = join(folder, GIT_IGNORE);
   if (EARLIER_RULES.includes(await readFile(file, "utf8").catch(() => ""))) await writeFile(file, RULES);

@@ -1,22 +1,21 @@
 /**
  * Lists, expires and deletes the checkpoints, inputs and logs that this machine stores for runs. A local checkpoint may be
- * the only one left, so it never expires before the user has been warned. Copies that an active run needs are never
- * deleted.
+ * the only one left, so only the user deletes it. Copies that an active run needs are never deleted.
  */
 
 import { basename } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import type { Account } from "../run/account.ts";
-import { endedAtOf, expireSecrets, expiryOf } from "../run/expiry.ts";
-import type { LocalRun } from "../run/local-run.ts";
+import { COPY_RETENTION_SECONDS, endedAtOf, expireSecrets } from "../run/expiry.ts";
 import { type RunRecord, runOf } from "../run/record.ts";
 import { addressOf } from "../transport/signer.ts";
 import {
   diskUsageOf,
-  recordExpiryWarning,
+  recordReminder,
   removeCopy,
   type StoredCopy,
   storedCopies,
+  wasReminded,
 } from "./host/copy-folders.ts";
 import { recordsOfCopies } from "./host/copy-records.ts";
 
@@ -30,22 +29,17 @@ export interface LocalCopy {
   readonly state: "in-use" | "done" | "unfinished" | "unknown";
   /** True if a checkpoint is included. Once the provider has deleted the run, this is the checkpoint's only copy. */
   readonly hasCheckpoint: boolean;
-  /** True if a later run has resumed from this checkpoint and has saved or succeeded, so that it holds no unfinished work. */
-  readonly isContinued?: boolean;
   readonly bytes: number;
-  /** The Unix time at which the copy expires, or null if it does not. */
+  /** The Unix time at which the copy expires, or null if it does not, as with a checkpoint. */
   readonly keptUntil: number | null;
   readonly paths: readonly string[];
 }
 
 interface ClassifiedCopy extends Omit<LocalCopy, "bytes"> {
-  readonly stored: StoredCopy;
-  readonly mustTell: boolean;
+  readonly paths: StoredCopy["paths"];
+  /** When all but its checkpoint expires, in Unix time. */
+  readonly expiresAt: number;
 }
-
-/** A success that has saved nothing else has its model only in the checkpoint, which therefore never expires. */
-const isOnlyProduct = ({ end, saved }: RunRecord): boolean =>
-  end?.kind === "succeeded" && saved?.hasCheckpoint === true && !saved.hasFiles;
 
 /** Manages the copies of runs in a market's state folder. Every method works on a full disk. */
 export class LocalCopies {
@@ -64,20 +58,20 @@ export class LocalCopies {
   }
 
   /**
-   * Deletes expired copies, and the secrets of runs that ended a week ago. `tell` receives each checkpoint that is about
-   * to expire, once, and must warn the user. A checkpoint is retained for at least 7 days after that warning, and
-   * indefinitely without one.
+   * Deletes the inputs and logs of runs that ended 30 days ago, and the secrets of those that ended a week ago. Checkpoints
+   * stay. `tell` receives each of them once, after those 30 days, so that the user can be reminded of its size.
    */
   async expire(tell?: (copies: readonly LocalCopy[]) => unknown): Promise<void> {
     const account = this.#account;
-    const [records, now] = [await this.#records(), account.now()];
-    const all = await this.#judged(records);
-    for (const { keptUntil, paths } of all)
-      if (keptUntil !== null && keptUntil <= now) for (const path of paths) await removeCopy(path);
-    const due = all.filter(({ mustTell }) => mustTell);
+    // The oldest checkpoints need nothing more, so a long history stays unread.
+    const [records, now] = [await this.#records((path) => !wasReminded(path)), account.now()];
+    const old = (await this.#judged(records)).filter(({ expiresAt }) => expiresAt <= now);
+    for (const { paths, hasCheckpoint } of old)
+      for (const path of hasCheckpoint ? paths.slice(1) : paths) await removeCopy(path);
+    const due = old.filter(({ hasCheckpoint, paths }) => hasCheckpoint && !wasReminded(paths[0]));
     if (tell !== undefined && due.length > 0) {
       await tell(await withDiskUsage(due));
-      for (const { stored } of due) recordExpiryWarning(stored, now);
+      for (const { paths } of due) recordReminder(paths[0], now);
     }
     const own = new Set(account.signers.map(addressOf));
     // Ignore errors, so that a full disk does not stop the user from freeing space.
@@ -85,23 +79,6 @@ export class LocalCopies {
       account,
       records.filter(({ consumer }) => own.has(consumer)),
     ).catch(() => undefined);
-  }
-
-  /**
-   * @internal Returns the Unix time until which the checkpoint of a run that has succeeded is kept, null if it stays, or undefined if it has none
-   * here. The caller must tell the user, because the checkpoint can then expire.
-   */
-  async announceRetention({ id }: Pick<LocalRun, "id">): Promise<number | null | undefined> {
-    const record = await this.#account.load(id);
-    const { end, isDelivered, saved } = record;
-    if (end?.kind !== "succeeded" || !isDelivered || !saved?.hasCheckpoint) return undefined;
-    const stored = (await storedCopies(this.#folder, [record])).find((one) => one.record === record);
-    if (!stored?.hasCheckpoint) return undefined;
-    if (isOnlyProduct(record)) return null;
-    const now = this.#account.now();
-    const { keptUntil, mustTell } = expiryOf({ ...stored, endedAt: end.at, isDone: true }, now);
-    if (mustTell) recordExpiryWarning(stored, now);
-    return keptUntil;
   }
 
   /** Deletes copies immediately, even if no other copy exists. Throws `WRONG_STATE` and deletes nothing if any is in use. */
@@ -121,8 +98,8 @@ export class LocalCopies {
   }
 
   /** Returns the records of all keys. Open runs come first, so that shared files are assigned to a run that still needs them. */
-  async #records(): Promise<RunRecord[]> {
-    const records = await recordsOfCopies(this.#folder, this.#account.host.store);
+  async #records(isWanted?: (path: string) => boolean): Promise<RunRecord[]> {
+    const records = await recordsOfCopies(this.#folder, this.#account.host.store, isWanted);
     return records.sort(
       (one, other) => Number(!other.isClosed) - Number(!one.isClosed) || other.createdAt - one.createdAt,
     );
@@ -137,8 +114,8 @@ export class LocalCopies {
       ({ task }) => task?.inputs,
     );
     const judge = async (stored: StoredCopy): Promise<ClassifiedCopy> => {
-      const { record, paths, hasCheckpoint, changedAt, toldAt } = stored;
-      const kept = { stored, paths, hasCheckpoint, keptUntil: null, mustTell: false };
+      const { record, paths, hasCheckpoint, changedAt } = stored;
+      const kept = { paths, hasCheckpoint, keptUntil: null, expiresAt: Number.POSITIVE_INFINITY };
       if (record === undefined) return { ...kept, id: basename(paths[0]), name: null, state: "unknown" };
       const { name, round, run, task, end, isDelivered } = record;
       const taskId = runOf(record)?.taskId ?? record.id;
@@ -150,29 +127,13 @@ export class LocalCopies {
       const endedAt = await endedAtOf(account, record);
       if (endedAt === undefined || (await Promise.all(users.map(isLive))).includes(true))
         return { ...kept, id, name, state: "in-use" };
-      const isDone = end?.kind === "succeeded" && isDelivered === true;
-      const expiry = expiryOf(
-        { endedAt: endedAt || changedAt, isDone, hasCheckpoint, toldAt },
-        account.now(),
-      );
-      const isContinued = users.some(
-        (other) =>
-          other.resumes === record.id && (other.end?.kind === "succeeded" || other.saved?.hasCheckpoint),
-      );
-      return {
-        ...kept,
-        ...(hasCheckpoint && isOnlyProduct(record) ? {} : expiry),
-        id,
-        name,
-        state: isDone ? "done" : "unfinished",
-        ...(isContinued && { isContinued }),
-      };
+      const state = end?.kind === "succeeded" && isDelivered ? "done" : "unfinished";
+      const expiresAt = (endedAt || changedAt) + COPY_RETENTION_SECONDS;
+      return { ...kept, id, name, state, expiresAt, keptUntil: hasCheckpoint ? null : expiresAt };
     };
     return Promise.all((await storedCopies(this.#folder, records)).map(judge));
   }
 }
 
 const withDiskUsage = (copies: readonly ClassifiedCopy[]): Promise<LocalCopy[]> =>
-  Promise.all(
-    copies.map(async ({ stored, mustTell: _, ...copy }) => ({ ...copy, bytes: await diskUsageOf(stored) })),
-  );
+  Promise.all(copies.map(async ({ expiresAt: _, ...copy }) => ({ ...copy, bytes: await diskUsageOf(copy) })));

@@ -42,8 +42,11 @@ export interface CopiedResult {
 export const isLog = ({ path }: ResultFile): boolean =>
   /^(earlier-|earlier-\d+\/)?logs?(\/|$)/.test(path.join("/"));
 
-/** Matches the run's record, and the files of a pod's home and temporary folders, including those from before a restart. */
-const PRIVATE_PATH = /^(record|(earlier-\d+\/)?private)\//;
+/** Tells whether a file belongs to the final checkpoint. */
+export const isCheckpointFile = ({ path }: ResultFile): boolean => path[0] === "checkpoint";
+
+/** Matches the run's record, the files of a pod's home and temporary folders, and an earlier run's checkpoint. */
+const PRIVATE_PATH = /^(record|private|earlier-\d+\/(private|checkpoint|\.dekuper))\//;
 
 /** Lists the files in a result folder that may be copied elsewhere. Symlinks are skipped, because buckets cannot store them. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {

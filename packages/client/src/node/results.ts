@@ -13,6 +13,7 @@ import {
   type CopiedResult,
   type CopyResultOptions,
   containsAny,
+  isCheckpointFile,
   isLog,
   type ResultFile,
   resultFiles,
@@ -42,19 +43,23 @@ export async function checkOutputTarget(
 
 /**
  * Copies a result folder to a bucket or a Hugging Face repository, with the user's own credentials. Files keep their
- * paths. Logs are not copied to a public destination unless `publicLog` is set. Throws `BUCKET_REFUSED`.
+ * paths. A public destination does not get the result's checkpoint, nor its logs unless `publicLog` is set. Throws
+ * `BUCKET_REFUSED`.
  */
 export async function copyResult(
   options: Omit<CopyResultOptions, "files"> & {
     readonly folder: string;
+    /** @internal True if `folder` is a task's `output.folder`, in which `checkpoint/` is output like any other. */
+    readonly isOutputFolder?: boolean | undefined;
     /** @internal Called if the destination is public. Returns the texts that no file there may contain, or throws. */
     readonly beforePublishing?: (() => Promise<readonly string[]>) | undefined;
   },
 ): Promise<CopiedResult> {
   const { folder, to, publicLog, env, signal, beforePublishing } = options;
   const destination = await destinationOf(to);
-  const all = await resultFiles(folder);
   const isPublic = await destination.isPublic(to, env, signal);
+  const isCheckpointWithheld = isPublic && !options.isOutputFolder;
+  const all = (await resultFiles(folder)).filter((file) => !(isCheckpointWithheld && isCheckpointFile(file)));
   const secrets = (isPublic && (await beforePublishing?.())) || [];
   const isLogWithheld = isPublic && !publicLog && all.some(isLog);
   const [files, withheldFiles]: [ResultFile[], string[]] = [[], []];

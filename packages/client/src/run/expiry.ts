@@ -4,36 +4,10 @@ import { type RunRecord, runOf } from "./record.ts";
 import { concealRecord, isConcealed } from "./secrets.ts";
 
 const DAY = 86_400;
-/** A checkpoint may be the only copy of the work, so it is kept this long after the user is warned that it will expire. */
-const EXPIRY_NOTICE_SECONDS = 7 * DAY;
-const DEFAULT_RETENTION_SECONDS = 30 * DAY;
+/** How long the inputs and logs of a run stay after its end. A checkpoint may be the only copy of the work, and never expires. */
+export const COPY_RETENTION_SECONDS = 30 * DAY;
 /** How long a run that no supervisor has closed keeps its secrets after its end. */
 export const SECRET_RETENTION_SECONDS = 7 * DAY;
-
-/** The facts that decide when the local copies of an ended run expire. Times are Unix times. */
-export interface ExpiryFacts {
-  readonly endedAt: number;
-  /** True if the run succeeded and its result is on this machine. */
-  readonly isDone: boolean;
-  readonly hasCheckpoint: boolean;
-  /** When the user was warned that the checkpoint will expire. */
-  readonly toldAt: number | undefined;
-}
-
-/** Decides how long to keep a run's copies, and whether it is time to warn the user. */
-export function expiryOf(
-  { endedAt, isDone, hasCheckpoint, toldAt }: ExpiryFacts,
-  now: number,
-): { readonly keptUntil: number; readonly mustTell: boolean } {
-  if (!hasCheckpoint) return { keptUntil: endedAt + DEFAULT_RETENTION_SECONDS, mustTell: false };
-  const dueAt = endedAt + (isDone ? EXPIRY_NOTICE_SECONDS : DEFAULT_RETENTION_SECONDS);
-  // Ignore an outdated warning: the run may have resumed and ended again since then.
-  const told = toldAt !== undefined && toldAt >= dueAt - EXPIRY_NOTICE_SECONDS ? toldAt : undefined;
-  return {
-    keptUntil: Math.max(dueAt, (told ?? now) + EXPIRY_NOTICE_SECONDS),
-    mustTell: told === undefined && now >= dueAt - EXPIRY_NOTICE_SECONDS,
-  };
-}
 
 /**
  * Returns when a run ended, or undefined while it is billed, is supervised, or may still order. Returns 0 if an earlier

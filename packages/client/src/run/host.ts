@@ -11,6 +11,7 @@ import type { Clock } from "../base/clock.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import type { FetchedRun } from "../data/fetch-result.ts";
+import type { CheckpointDestination, DeliveredCheckpoint } from "../data/final-checkpoint.ts";
 import type { FileSelection, ResultSink } from "../data/sink.ts";
 import type { LeaseOutcome } from "../model/lease-outcome.ts";
 import type { RepeatableRun } from "../model/provenance.ts";
@@ -107,6 +108,8 @@ export interface Delivery extends FetchedRun {
   readonly folder: string;
   readonly outputPath: string;
   readonly logPath: string;
+  /** What CHECKPOINT_DIR held at the end of a success. */
+  readonly checkpoint?: DeliveredCheckpoint | undefined;
   /** The receipt, with which `dekuper verify` checks the output without a key. */
   readonly receiptPath?: string | undefined;
   /** The folder with the logs from the providers that the run moved away from. */
@@ -123,8 +126,8 @@ export interface DeliveryOptions {
   readonly signer: Signer;
   /** The destination. Defaults to the folder in the run's record. */
   readonly folder?: string | undefined;
-  /** Downloads and verifies the result. */
-  fetch(sink: ResultSink): Promise<FetchedRun>;
+  /** Downloads and verifies the result. Without a place for it, a final checkpoint goes among the run's copies. */
+  fetch(sink: ResultSink, checkpoint?: CheckpointDestination): Promise<FetchedRun>;
   onProgress(doing: string, done: number, total: number): void;
   readonly signal?: AbortSignal | undefined;
 }
@@ -153,8 +156,11 @@ export interface HostFiles extends InputEncryptionOptions {
   /** @internal Lists the files in the `output` sink quickly. For a very large result, it may look only for the `wanted` paths. */
   writtenFiles?(record: RunRecord, wanted: readonly string[]): Promise<WrittenFile[]>;
   checkpoints(record: RunRecord): Checkpoints;
-  /** Deletes all of a run's checkpoints, the second newest, or only the leftovers of an interrupted copy. */
-  dropCheckpoints?(record: RunRecord, which: "all" | "previous" | "partial"): Promise<void>;
+  /**
+   * Deletes all of a run's checkpoints, those that its unpacked final checkpoint replaces, the second newest, or only the
+   * leftovers of an interrupted copy. It never touches a result folder.
+   */
+  dropCheckpoints?(record: RunRecord, which: "all" | "unpacked" | "previous" | "partial"): Promise<void>;
   /** Throws if the local copies are not enough to continue the run at another provider. */
   requireCopies?(record: RunRecord): void;
   /** False while the host keeps only part of what the run saves. Default: true. */

@@ -1,10 +1,12 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { connect, runFolder } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import type { EndKind } from "../../src/model/ends.ts";
+import type { Run } from "../../src/model/run.ts";
 import type { LocalCopy } from "../../src/node/local-copies.ts";
 import { migrateRunFiles } from "../../src/node/older-formats/migrate-run-files.ts";
 import { fullAccountOf } from "../../src/run/account-view.ts";
@@ -39,7 +41,7 @@ async function machine(t: TestContext) {
       store: account.host.files.checkpoints(record)(0),
     });
   /** Stores a run with two checkpoints. Without `kind`, it has no end. */
-  const add = async (number: number, kind?: "succeeded" | "stopped", more: Partial<RunRecord> = {}) => {
+  const add = async (number: number, kind?: EndKind, more: Partial<RunRecord> = {}) => {
     const taskId = idOf(number);
     const spec = aSpec({ salt: taskId, env: { HF_TOKEN: "hf_secret" } });
     const run = { ...aRun({ taskId }), taskId, consumer, spec };
@@ -50,7 +52,7 @@ async function machine(t: TestContext) {
     for (const step of [10, 20]) await save(record, step);
     return record;
   };
-  /** Lets copies expire on a day. Returns the runs that the user hears of, and those that are left. */
+  /** Lets copies expire on a day. Returns the runs that the user is reminded of, and those that are left. */
   const expire = async (day: number, canTell = true) => {
     state.day = day;
     const told: LocalCopy[] = [];
@@ -61,67 +63,41 @@ async function machine(t: TestContext) {
 }
 
 describe("this machine's copies", () => {
-  it("expire 7 days after a success and else after 30, each a week after the user was told", async (t) => {
-    const { add, expire } = await machine(t);
-    await add(1, "succeeded");
-    await add(2, "stopped");
-    await add(3);
-    deepEqual(await expire(0), ["1", "321"]);
-    deepEqual(await expire(6), ["", "321"]);
-    deepEqual(await expire(7), ["", "32"]);
-    deepEqual(await expire(23), ["2", "32"]);
-    deepEqual(await expire(30), ["", "3"]);
-  });
-
-  it("need no further word once a success's result has named its date", async (t) => {
-    const { add, expire, copies, began } = await machine(t);
+  it("lose their logs after 30 days, and never their checkpoint, of which the user is reminded once", async (t) => {
+    const { add, expire, copies, folder } = await machine(t);
     const saved = { hasCheckpoint: true, hasFiles: true };
-    equal(await copies.announceRetention(await add(1, "succeeded", { saved })), began + 7 * DAY);
-    equal(await copies.announceRetention(await add(2, "stopped", { saved })), undefined);
-    deepEqual(await expire(0), ["", "21"]);
-    deepEqual(await expire(7), ["", "2"]);
+    await add(1, "succeeded", { saved });
+    await add(2, "time-limit", { saved });
+    await add(3, "stopped", { saved });
+    const log = join(folder, "supervisors", `${idOf(2)}.log`);
+    mkdirSync(dirname(log), { recursive: true });
+    writeFileSync(log, "");
+    deepEqual([await expire(29), existsSync(log)], [["", "321"], true]);
+    deepEqual([await expire(30, false), existsSync(log)], [["", "321"], false]);
+    deepEqual(await expire(31), ["321", "321"]);
+    deepEqual(await expire(4_000), ["", "321"]);
+    ok((await copies.list()).every(({ hasCheckpoint, keptUntil }) => hasCheckpoint && keptUntil === null));
   });
 
-  it("stay for good if the checkpoint is all that a success has saved", async (t) => {
-    const { add, expire, copies } = await machine(t);
-    const saved = { hasCheckpoint: true, hasFiles: false };
-    equal(await copies.announceRetention(await add(1, "succeeded", { saved })), null);
-    for (const day of [0, 400, 500]) deepEqual(await expire(day), ["", "1"]);
+  it("stay although an earlier release has announced their end", async (t) => {
+    const { add, expire, folder, began } = await machine(t);
+    await add(1, "succeeded", { saved: { hasCheckpoint: true, hasFiles: true } });
+    writeFileSync(join(folder, "checkpoints", idOf(1), "told"), `${began}`);
+    deepEqual(await expire(400), ["", "1"]);
   });
 
-  it("hold no unfinished work once a later run has completed it", async (t) => {
-    const { add, copies } = await machine(t);
-    await add(1, "stopped");
-    await add(2, "succeeded", { resumes: idOf(1) });
-    await add(3, "stopped");
-    await add(4, "stopped", { resumes: idOf(3) });
-    deepEqual(
-      (await copies.list()).flatMap(({ id, isContinued }) => (isContinued ? id : [])),
-      [idOf(1)],
-    );
-  });
-
-  it("expire without reading the records of older runs that have none", async (t) => {
+  it("expire without reading the records of older runs, once the user knows of their checkpoints", async (t) => {
     const { account, add, expire, copies } = await machine(t);
     for (const number of [1, 2]) await add(number, "succeeded");
-    await copies.clear(await copies.list());
+    await expire(30);
     await add(3, "stopped");
     await add(4, "succeeded");
     await copies.clear([{ id: idOf(4) }]);
     const all = t.mock.method(account.host.store, "all");
     const load = t.mock.method(account.host.store, "load");
-    deepEqual(await expire(23), ["3", "3"]);
+    await copies.expire();
     deepEqual(new Set(load.mock.calls.map((call) => call.arguments[0])), new Set([idOf(4), idOf(3)]));
     equal(all.mock.callCount(), 0);
-  });
-
-  it("stay as long as nobody was told", async (t) => {
-    const { add, expire, copies, began } = await machine(t);
-    await add(1, "stopped");
-    deepEqual(await expire(400, false), ["", "1"]);
-    deepEqual(await expire(500), ["1", "1"]);
-    equal((await copies.list())[0]?.keptUntil, began + 507 * DAY);
-    deepEqual(await expire(507, false), ["", ""]);
   });
 
   it("are neither expired nor cleared while a run goes on from them", async (t) => {
@@ -184,6 +160,56 @@ describe("a superseded checkpoint", () => {
     deepEqual([await dropSupersededCheckpoints(account, next), (await expire(0))[1]], [false, "321"]);
     await save(next, 21);
     deepEqual([await dropSupersededCheckpoints(account, next), (await expire(0))[1]], [true, "32"]);
+  });
+
+  const finished = { exportedCheckpoints: [idOf(7)], resumes: idOf(1) };
+  const withRun = (change: Partial<Run>) => (record: RunRecord) => ({
+    ...record,
+    run: { ...(record.run as Run), ...change },
+  });
+  const { env } = aSpec({ env: { HF_TOKEN: "hf_secret" } });
+  for (const [what, kind, change, left] of [
+    ["that of an unfinished run, once the same work has succeeded", "time-limit", {}, ""],
+    ["never that of a success", "succeeded", {}, "1"],
+    [
+      "not the base of a variant with another variable",
+      "time-limit",
+      { spec: aSpec({ env: { ...env, LR: "2" } }) },
+      "1",
+    ],
+    [
+      "not the base of a variant with another command",
+      "time-limit",
+      { spec: aSpec({ env, command: ["other"] }) },
+      "1",
+    ],
+    [
+      "not the base of a variant with other code",
+      "time-limit",
+      { inputs: { root: idOf(8), content: idOf(8) } },
+      "1",
+    ],
+  ] as const)
+    it(`is ${what}`, async (t) => {
+      const { account, add, expire } = await machine(t);
+      await add(1, kind);
+      const { id, run } = await add(2, "succeeded", finished);
+      const spec = { ...("spec" in change ? change.spec : run?.spec), salt: idOf(2) } as Run["spec"];
+      await pruneCheckpointsAtEnd(
+        account,
+        await account.update(id, withRun({ ...change, spec } as Partial<Run>)),
+      );
+      equal((await expire(0))[1], left);
+    });
+
+  it("is not the save from before a restart that a success has never passed", async (t) => {
+    const { account, add, save, expire } = await machine(t);
+    const record = await add(1, "succeeded", { exportedCheckpoints: [idOf(7)] });
+    for (const step of [52, 20]) await save(record, step);
+    await pruneCheckpointsAtEnd(account, record);
+    await expire(400);
+    const store = account.host.files.checkpoints(record)(0);
+    deepEqual([await store.newest(), (await store.earlier?.())?.step], [undefined, 52]);
   });
 });
 

@@ -23,7 +23,7 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
   },
   "the final checkpoint of a success stays at the provider": {
     file: "client/src/run/steps/finish.ts",
-    from: "await collectFinalCheckpoints(context, sites);",
+    from: "await collectFinalCheckpoints(context, sites, unpacked.digests);",
     to: "",
     breaks: "nothing is acknowledged before it is here",
   },

@@ -16,7 +16,7 @@ import { zipEntries } from "./zip.ts";
 
 /** What the client writes beside `output/`, which no provider signs. docs/reference/receipts.md lists it. */
 const SIDE_FILE = /^(receipt\.json|\.gitignore|log|logs\/worker-\d+\.log|earlier-logs\/\d+\/worker-\d+)$/;
-const SIDE_FOLDER = /^(private|record|snapshot|earlier-\d+|\.dekuper)\//;
+const SIDE_FOLDER = /^(checkpoint|private|record|snapshot|earlier-\d+|\.dekuper)\//;
 /** What Finder and Explorer leave in folders that they show or copy. `._NAME` holds the attributes of NAME. */
 const DESKTOP_FILE = /(^|\/)(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini)$/i;
 /** The folder in which a ZIP archive from macOS keeps those attributes. */

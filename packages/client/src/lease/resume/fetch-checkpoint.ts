@@ -1,6 +1,6 @@
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
-import type { Checkpoints } from "../../data/checkpoint.ts";
+import { type Checkpoints, checkpointSpecOf } from "../../data/checkpoint.ts";
 import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import type { fetchRun } from "../../data/fetch-result.ts";
 import { downloadWindowOf } from "../../transport/transfers.ts";
@@ -63,12 +63,11 @@ export async function fetchCheckpoint(options: Options): Promise<FetchedCheckpoi
         hint: "Files in the working folder and in /output come with `dekuper fetch`, once the run has ended.",
       },
     );
-  const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
   const summary = await downloadAndCommit({
     key,
     sink,
     bundles,
-    spec,
+    spec: checkpointSpecOf(run.spec),
     onProgress,
     window: downloadWindowOf(options.links, run),
   });

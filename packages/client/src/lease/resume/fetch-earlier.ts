@@ -1,6 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
+import { checkpointSpecOf } from "../../data/checkpoint.ts";
 import { type DownloadSummary, download, type SiteBundle } from "../../data/download.ts";
-import { isLocalDiskFull, subfolderSink } from "../../data/sink.ts";
+import { checkpointSink, isLocalDiskFull } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
 import { downloadWindowOf } from "../../transport/transfers.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
@@ -49,7 +50,7 @@ async function fetchPickedSnapshot(
 ): Promise<EarlierSave> {
   const { key, run, sink, onProgress } = options;
   const sites = await Promise.all(run.leases.map((_, site) => pick(new SnapshotList(options, site))));
-  const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
+  const spec = checkpointSpecOf(run.spec);
   const window = downloadWindowOf(options.links, run);
   const saved: { output?: DownloadSummary; checkpoint?: DownloadSummary } = {};
   try {
@@ -57,7 +58,7 @@ async function fetchPickedSnapshot(
       const bundles = new Map<number, SiteBundle>();
       for (const [site, found] of sites.entries())
         if (found?.[folder]) bundles.set(site, { bundle: found[folder], read: found.read });
-      const to = folder === "output" ? sink : subfolderSink("checkpoint/", sink, saved.output !== undefined);
+      const to = folder === "output" ? sink : checkpointSink(sink, saved.output !== undefined);
       if (bundles.size > 0)
         saved[folder] = await download({ key, sink: to, bundles, spec, onProgress, window });
     }

@@ -16,12 +16,13 @@ import {
   type CheckpointBucket,
   listBucketCheckpoints,
 } from "../../data/bucket-checkpoints.ts";
-import type { Checkpoints, StoredCheckpoint } from "../../data/checkpoint.ts";
+import type { Checkpoints, SaveInfo } from "../../data/checkpoint.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { type KnownRun, leaseHistoryAt, type NodeLeaseRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
+import { unpackedReaderOf } from "./unpacked-checkpoint.ts";
 
 /** This is generous, because even a slow node has the newest state. */
 const STATUS_TIMEOUT_MS = 20_000;
@@ -171,20 +172,18 @@ export class SnapshotList {
   async #here(): Promise<Snapshot[]> {
     const store = this.sources.checkpoints?.(this.#site);
     if (store === undefined) return [];
-    const entry = (role: Snapshot["role"], held: StoredCheckpoint | undefined): Snapshot[] =>
+    const entry = (
+      role: Snapshot["role"],
+      held: SaveInfo | undefined,
+      read: Snapshot["read"] = (part) => store.read(part),
+    ): Snapshot[] =>
       held === undefined
         ? []
-        : [
-            {
-              role,
-              place: "here",
-              takenAt: held.takenAt,
-              step: held.step,
-              checkpoint: held.digest,
-              read: (part) => store.read(part),
-            },
-          ];
+        : [{ role, place: "here", takenAt: held.takenAt, step: held.step, checkpoint: held.digest, read }];
+    const unpacked = await store.unpacked?.();
+    const readUnpacked = unpacked && unpackedReaderOf(this.sources, this.#site, unpacked);
     return [
+      ...(readUnpacked ? entry("latest", unpacked, readUnpacked) : []),
       ...entry("latest", await store.newest()),
       ...entry("previous", await store.previous?.().catch(() => undefined)), // ignore a damaged older checkpoint
       ...entry("earlier", await store.earlier?.()),

@@ -1,5 +1,6 @@
 /** Locates the checkpoints, inputs and logs of runs in a market's state folder. Run records and result folders are separate. */
-import { lstat, readdir, readFile, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { lstat, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inParallel } from "@dekuper/protocol";
 import type { RunRecord } from "../../run/record.ts";
@@ -12,13 +13,14 @@ export interface StoredCopy {
   /** The copy's files and folders. The checkpoint folder comes first, if there is one. */
   readonly paths: readonly [string, ...string[]];
   readonly hasCheckpoint: boolean;
-  /** When the copy was last updated, and (`toldAt`) when the user was warned of its expiry. Both are Unix times. */
+  /** When the copy was last updated, in Unix time. */
   readonly changedAt: number;
-  readonly toldAt: number | undefined;
 }
 
 const COPY_SUBFOLDERS = ["checkpoints", "inputs", "earlier-logs", "supervisors"] as const;
-const EXPIRY_WARNING_FILE = "told";
+const REMINDER_FILE = "told";
+/** The manifests of the saves that a run may have left. The one before the newest never exists alone. */
+const MANIFESTS = ["newest.json", "earlier.json"];
 
 export function checkpointsFolder(state: string, { id, run }: RunRecord): string {
   // A resumed run shares its salt with the earlier one.
@@ -68,28 +70,28 @@ export async function storedCopies(state: string, records: readonly RunRecord[])
     const [first, ...rest] = paths;
     if (first === undefined) continue;
     const sites = isCheckpoint.has(first) ? await listFolder(first) : [];
-    const lists = await Promise.all(sites.map((site) => tryLstat(join(first, site, "newest.json"))));
+    const lists = await Promise.all(
+      MANIFESTS.flatMap((name) => sites.map((site) => tryLstat(join(first, site, name)))),
+    );
     const newest = lists.find(Boolean);
     copies.push({
       record,
       paths: [first, ...rest],
       hasCheckpoint: newest !== undefined,
       changedAt: Math.floor(((newest ?? (await tryLstat(first)))?.mtimeMs ?? 0) / 1000),
-      toldAt:
-        (sites.includes(EXPIRY_WARNING_FILE) &&
-          Number(await readFile(join(first, EXPIRY_WARNING_FILE), "utf8").catch(() => 0))) ||
-        undefined,
     });
   }
   return copies;
 }
 
-/** Records that the user was warned of a checkpoint's expiry. Without this marker, the checkpoint never expires. */
-export function recordExpiryWarning({ paths: [folder] }: StoredCopy, now: number): void {
+/** Tells whether the user has been reminded that this folder of checkpoints takes up space. */
+export const wasReminded = (folder: string): boolean => existsSync(join(folder, REMINDER_FILE));
+
+export function recordReminder(folder: string, now: number): void {
   try {
-    replaceFile(join(folder, EXPIRY_WARNING_FILE), `${now}`);
+    replaceFile(join(folder, REMINDER_FILE), `${now}`);
   } catch {
-    // If the marker cannot be written, the user is simply warned again.
+    // If the marker cannot be written, the user is simply reminded again.
   }
 }
 

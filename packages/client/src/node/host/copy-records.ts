@@ -6,12 +6,16 @@ import { listCopyPaths, pathsOf } from "./copy-folders.ts";
 
 /**
  * Reads the records that decide what becomes of this machine's copies: the open ones, and the newest back to the last that
- * has a copy. Those include every run that resumes one. Copies expire, so a long history stays unread.
+ * has a copy for which `isWanted` holds. Those include every run that resumes one.
  */
-export async function recordsOfCopies(state: string, store: RecordStore): Promise<RunRecord[]> {
+export async function recordsOfCopies(
+  state: string,
+  store: RecordStore,
+  isWanted: (path: string) => boolean = () => true,
+): Promise<RunRecord[]> {
   // The supervisors' own files lie among the runs' logs.
   const unclaimed = new Set(
-    (await listCopyPaths(state)).flat().filter((path) => basename(path).startsWith("0x")),
+    (await listCopyPaths(state)).flat().filter((path) => basename(path).startsWith("0x") && isWanted(path)),
   );
   const records: RunRecord[] = [];
   for (const { id, isAtRest, untouched } of await readHeads(store, false)) {

@@ -22,6 +22,7 @@ import { indexHostsOf } from "../package-index.ts";
 import { plainFolderSink } from "../plain-folder-sink.ts";
 import { archivePath } from "../provenance/archive.ts";
 import { writeRecordFiles } from "../provenance/record-files.ts";
+import { checkpointDestination, readUnpackedCheckpoint } from "../result-checkpoint.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
@@ -107,13 +108,20 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     },
     writtenFiles: async ({ folder }, wanted) =>
       folder === undefined ? [] : listWrittenFiles(folder, wanted),
-    checkpoints: (record) => (site) => checkpointsOf(record, site),
+    checkpoints: (record) => (site) => ({
+      ...checkpointsOf(record, site),
+      unpacked: async () =>
+        record.folder === undefined ? undefined : readUnpackedCheckpoint(record.folder, record.id, site),
+    }),
     dropCheckpoints: async (record, which) => {
-      if (which === "all") return removeCopy(checkpointsFolder(state, record));
-      for (const site of runOf(record)?.leases.keys() ?? []) {
-        const held = checkpointsOf(record, site);
-        await (which === "previous" ? held.dropPrevious() : held.retain(new Set()));
+      const folder = checkpointsFolder(state, record);
+      const stores = (runOf(record)?.leases ?? []).map((_, site) => checkpointsOf(record, site));
+      if (which === "all") return removeCopy(folder);
+      if (which === "unpacked") {
+        const remaining = await Promise.all(stores.map((held) => held.dropLastTwo()));
+        return remaining.includes(true) ? undefined : removeCopy(folder);
       }
+      for (const held of stores) await (which === "previous" ? held.dropPrevious() : held.retain(new Set()));
     },
     bucket: (address) => checkpointBucket(address, env),
     saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),
@@ -151,7 +159,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     deliver: async (record, { signer: { links, key }, fetch, onProgress, signal, folder: to }) => {
       const sink = await sinkFor(record, resolve(to ?? record.folder ?? defaultFolder(record)));
       const { folder } = sink;
-      const fetched = await fetch(sink);
+      const fetched = await fetch(sink, checkpointDestination(folder, record.id));
       const { run, task } = record;
       const earlierLogsPath =
         run && (await deliverLogs(await earlierLogs({ folder: state, links }, run, signal), folder));
@@ -170,6 +178,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
       if (!task || !copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
       const withheld = await copyResult({
         folder: part || folder,
+        isOutputFolder: Boolean(part),
         to: copiedTo,
         publicLog: task.publicLog,
         beforePublishing: () => requirePublishable(record, key),

@@ -1,6 +1,6 @@
 /** Makes sure that the final checkpoints of an ended run outlive its providers. */
 
-import { type BundleInfo, DekuperError, formatBytes, isDekuperError } from "@dekuper/protocol";
+import { type BundleInfo, DekuperError, type Digest, formatBytes, isDekuperError } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import { checkpointLimitOf, stageCheckpoint } from "../../data/checkpoint.ts";
 import { deletionTimeOf, finalCheckpointOf, type SiteStatuses } from "../../data/final-checkpoint.ts";
@@ -12,14 +12,22 @@ import { askStatus } from "../../transport/status.ts";
 import { bucketOf } from "../managed/bucket.ts";
 import { requireOrdered } from "../record.ts";
 import type { StepContext } from "./context.ts";
+import { FETCHING_LABEL } from "./deliver-checkpoint.ts";
 
 const UPLOAD_POLL_MS = 2_000;
 /** A provider gets this long to upload a checkpoint to the bucket, plus the time that its size takes at 80 Mbit/s. */
 const MIN_UPLOAD_MS = 60_000;
 const MIN_UPLOAD_BYTES_PER_MS = 10_000;
 
-/** Downloads each site's final checkpoint, unless this machine or the task's bucket has it. */
-export async function collectFinalCheckpoints(context: StepContext, sites: SiteStatuses): Promise<void> {
+/**
+ * Downloads each site's final checkpoint, unless this machine or the task's bucket has it. `unpacked` names those that have
+ * just been written into the result folder.
+ */
+export async function collectFinalCheckpoints(
+  context: StepContext,
+  sites: SiteStatuses,
+  unpacked: readonly Digest[] = [],
+): Promise<void> {
   const { account, access, record, signal } = context;
   const run = requireOrdered(record);
   const collecting = sites.map(async (status, site) => {
@@ -29,6 +37,7 @@ export async function collectFinalCheckpoints(context: StepContext, sites: SiteS
     const held = await store.newest().catch(() => undefined); // a damaged copy is replaced
     if (held?.digest === checkpoint.digest) return;
     if (status?.bucket !== undefined && (await reachesBucket(context, site, checkpoint))) return;
+    if (unpacked.includes(checkpoint.digest)) return;
     const commit = await stageCheckpoint({
       ...access,
       node: leaseAt(run, site).node,
@@ -38,7 +47,7 @@ export async function collectFinalCheckpoints(context: StepContext, sites: SiteS
       step: status?.snapshot?.step ?? lastStepOf(status?.attempts),
       onProgress: (done, total) => {
         const detail = `${formatBytes(done)} of ${formatBytes(total)}`;
-        context.emit({ kind: "activity", doing: "fetching the final checkpoint", detail });
+        context.emit({ kind: "activity", doing: FETCHING_LABEL, detail });
       },
       signal,
     });

@@ -8,7 +8,11 @@ import {
 import { timeoutSignal } from "../../base/clock.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
-import { acknowledgeResult, type SiteStatuses } from "../../data/final-checkpoint.ts";
+import {
+  acknowledgeResult,
+  type CheckpointDestination,
+  type SiteStatuses,
+} from "../../data/final-checkpoint.ts";
 import { isLocalDiskFull, type ResultSink } from "../../data/sink.ts";
 import { conflictWarningsAfterRun } from "../../data/volumes/warnings.ts";
 import { formatPathList } from "../../lease/resume/resume-task.ts";
@@ -25,7 +29,7 @@ import {
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { briefRestartOf, savedProgressOf } from "../../model/steps.ts";
 import { storedError } from "../../model/stored-error.ts";
-import { judgeEnd } from "../../model/verdict.ts";
+import { isSuccess, judgeEnd } from "../../model/verdict.ts";
 import type { Delivery } from "../host.ts";
 import { mayShareMachine } from "../machines/fit.ts";
 import { heldMachinesOf } from "../machines/held-machines.ts";
@@ -47,6 +51,11 @@ import { pruneCheckpointsAtEnd } from "../superseded.ts";
 import { recordVolumeSaves } from "../volume-records.ts";
 import { checkpointLeftError, collectFinalCheckpoints } from "./collect-checkpoints.ts";
 import { emitMessage, type StepContext } from "./context.ts";
+import {
+  type CheckpointDelivery,
+  deliverFinalCheckpoint,
+  describeStoredCheckpoint,
+} from "./deliver-checkpoint.ts";
 
 type RunOverEvent = RunEvent & { readonly kind: "over" };
 
@@ -174,13 +183,22 @@ export const describeSparedFiles = (paths: readonly string[]): string =>
 const needsCheckpoint = (fetched: FetchedRun): boolean =>
   ["succeeded", "lead-ended"].includes(endKindOf(reportOf(fetched)));
 
+/** The checkpoint of any other run is for resuming, and stays among this machine's copies with the one before it. */
+const isFinishedWork = (fetched: FetchedRun): boolean =>
+  isSuccess(fetched) || endKindOf(reportOf(fetched)) === "lead-ended";
+
+/** Tells whether the user has made room for this delivery, by saving the checkpoint somewhere else. */
+const hasExportedCheckpoint = ({ isDelivered, exportedCheckpoints }: RunRecord): boolean =>
+  !isDelivered && exportedCheckpoints !== undefined;
+
 const reportOf = ({ statement, ended }: FetchedRun): EndReport => ({ result: { statement }, ended });
 
 /**
  * Downloads and verifies the result and the final checkpoint, and copies the result to the task's `output.to` if it is not
  * there yet. Only then are the providers told that they may delete them.
  *
- * A success is not delivered without its checkpoint: the result is then in its folder, but this throws.
+ * A success's checkpoint goes into the result folder or, if that fails, among this machine's copies. Without either, the
+ * run is not delivered: the result is then in its folder, but this throws.
  */
 export async function deliver(context: StepContext, folder?: string): Promise<Delivery | undefined> {
   const { account, access, record, signal } = context;
@@ -191,7 +209,8 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   let sites: SiteStatuses = [];
   let hasCheckpoints = false;
   let checkpointError: DekuperError | undefined;
-  const fetch = async (sink: ResultSink): Promise<FetchedRun> => {
+  let unpacked: CheckpointDelivery = {};
+  const fetch = async (sink: ResultSink, destination?: CheckpointDestination): Promise<FetchedRun> => {
     const fetched = await fetchRun({
       ...access,
       run,
@@ -206,8 +225,11 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     if (sink.spared?.length) emitMessage(context, describeSparedFiles(sink.spared), true);
     // A controller's copy is only a spare, and the provider keeps everything for the user.
     if (record.controller?.isHere || continuesElsewhere(record, reportOf(fetched))) return fetched;
+    if (destination !== undefined && isFinishedWork(fetched) && !hasExportedCheckpoint(record))
+      unpacked = await deliverFinalCheckpoint(context, sites, destination);
+    if (unpacked.spared?.length) emitMessage(context, describeSparedFiles(unpacked.spared), true);
     try {
-      await collectFinalCheckpoints(context, sites);
+      await collectFinalCheckpoints(context, sites, unpacked.digests);
       hasCheckpoints = true;
     } catch (error) {
       if (signal.aborted || !isDekuperError(error)) throw error;
@@ -224,7 +246,8 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   const left =
     checkpointError && checkpointLeftError(checkpointError, { ...run, folder: delivery.folder, sites });
   const isDelivered = left === undefined || !needsCheckpoint(delivery);
-  await context.update((now) => {
+  const { checkpoint, digests, problem } = unpacked;
+  const updated = await context.update((now) => {
     if (continuesElsewhere(now, reportOf(delivery))) return { ...now, folder: delivery.folder };
     const { incidents, inventory, files, privateFiles, keepsUntil } = delivery;
     const { end } = requireStage("ended", withSignedEnd(now, reportOf(delivery), account.now()));
@@ -240,15 +263,20 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
       inventory: inventory ?? now.inventory,
       folder: delivery.folder,
       ...(isDelivered && { isDelivered }),
+      ...(isDelivered && digests && { exportedCheckpoints: digests }),
       warmUntil: keepsUntil,
     };
   });
   if (!isDelivered) return giveUp(context, left);
   if (left !== undefined) emitMessage(context, `${left.message} ${left.hint}`, true);
+  else if (problem !== undefined && record.exportedCheckpoints === undefined)
+    emitMessage(context, describeStoredCheckpoint(problem, run.taskId), true);
+  // A managed run is closed before its delivery, and one that keeps its machine long after.
+  if (digests !== undefined) await pruneCheckpointsAtEnd(account, updated);
   // A save from before a restart that the run never passed is work too, and only `fetchEarlier` downloads it.
   const isAllHere = hasCheckpoints && (delivery.earlier === undefined || delivery.isEarlierPassed);
   if (isAllHere && isLaunchedHere(record)) await acknowledgeResult(access.links, run, sites, signal);
-  return delivery;
+  return { ...delivery, ...(checkpoint && { checkpoint }) };
 }
 
 /** Writes what ran beside a result. The result is complete without that, so a failure is only reported. */
