@@ -3,6 +3,7 @@
 import { injectCheapCryptography, injectModelledAllowances } from "./inject.ts";
 import { JOB_FAULTS } from "./jobs/faults.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
+import { MODEL_FAULTS } from "./models/faults.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
 import { withPatches } from "./patches.ts";
 import { SWEEP_FAULTS } from "./sweeps/faults.ts";
@@ -17,6 +18,8 @@ export interface Request {
   readonly isSweep?: boolean;
   readonly hasRoles?: boolean;
   readonly sharesMachines?: boolean;
+  /** Results and checkpoints go into real folders. */
+  readonly hasFolders?: boolean;
   /** Stops before `last` once this seed is played and these goals are reached. */
   readonly enough?: { readonly seed: number; readonly goals: readonly string[] };
 }
@@ -38,15 +41,17 @@ const {
   isSweep,
   hasRoles,
   sharesMachines,
+  hasFolders,
   enough,
 }: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
-  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? JOB_FAULTS[fault] ?? []].flat(),
+  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? JOB_FAULTS[fault] ?? MODEL_FAULTS[fault] ?? []].flat(),
   async () => {
     await injectCheapCryptography(isManaged === true);
     if (isSweep) return import("./sweeps/history.ts");
     if (hasRoles) return import("./roles/history.ts");
     if (sharesMachines) return import("./jobs/history.ts");
+    if (hasFolders) return import("./models/history.ts");
     if (!isManaged) return import("./history.ts");
     await injectModelledAllowances();
     return import("./managed/history.ts");

@@ -9,7 +9,7 @@ import type { Provider } from "./provider.ts";
 import type { Trust } from "./trust.ts";
 import type { World } from "./world.ts";
 
-const KEY = spendingKeyOf(new Uint8Array(32).fill(1));
+export const KEY = spendingKeyOf(new Uint8Array(32).fill(1));
 
 interface Surroundings extends Pick<Connection, "chain">, Partial<Pick<Connection, "onOrderSent">> {
   readonly world: World;

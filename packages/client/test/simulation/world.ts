@@ -14,6 +14,8 @@ export type Invariant =
   | "the newest saved work is found"
   | "the result arrives once"
   | "nothing is acknowledged before it is here"
+  | "no downloaded model is lost"
+  | "a final checkpoint is stored once"
   | "a sweep has each trial once"
   | "no job is lost or mixed"
   | "the jobs' costs add up"
