@@ -326,7 +326,7 @@ def verify(
 def copies() -> list[Json]:
     """Lists the copies of run data, such as checkpoints, that this machine stores in addition to results.
 
-    Each entry has its size in `bytes` and its expiry in `keptUntil`.
+    Each entry has its size in `bytes` and its expiry in `keptUntil`, which is `None` for a checkpoint: those stay.
     """
     found: list[Json] = answer(["copies", "list"])["copies"]
     return found

@@ -6,6 +6,7 @@ import type { CommandContext } from "../../context/context.ts";
 import type { CommandResult, Handler } from "../../context/handler.ts";
 import { formatBytes, plural } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
+import { describeUrgentVolumes } from "../../runs/expiring-volumes.ts";
 import { shortRunId } from "../../runs/find-run.ts";
 
 const totalBytes = (copies: readonly LocalCopy[]): number =>
@@ -102,12 +103,15 @@ export const clear: Handler = async (context, texts) => {
 /** Smaller checkpoints are not worth a reminder. */
 const MIN_REMINDED_BYTES = 2 ** 30;
 
-/** Deletes expired inputs and logs after a run. Checkpoints never expire, so it names the large ones once when they are old. */
+/**
+ * Deletes expired inputs and logs after a run, and warns of volumes that are about to expire. Checkpoints never do, so it
+ * names the large ones once when they are old.
+ */
 export async function expireLocalCopies(
   context: CommandContext,
   answer: CommandResult,
 ): Promise<CommandResult> {
-  const told: { retention?: string } = {};
+  const told: { retention?: string; expiring?: string } = {};
   const remind = (copies: readonly LocalCopy[]): void => {
     if (totalBytes(copies) < MIN_REMINDED_BYTES) return;
     told.retention =
@@ -118,5 +122,13 @@ export async function expireLocalCopies(
   };
   const { copies } = await context.dekuper();
   await copies.expire(remind).catch(() => undefined);
-  return told.retention ? { ...answer, json: { ...(answer.json as object), ...told } } : answer;
+  const expiring = await describeUrgentVolumes(context).catch(() => undefined); // `status` still names them
+  if (expiring !== undefined) {
+    context.progress.clear();
+    context.out.warn(expiring);
+    told.expiring = expiring;
+  }
+  return (told.retention ?? told.expiring)
+    ? { ...answer, json: { ...(answer.json as object), ...told } }
+    : answer;
 }

@@ -40,6 +40,7 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(result.snapshot && {
       snapshot: {
         isCut: result.snapshot.isCut,
+        ...(result.snapshot.isBeforeNan && { isBeforeNan: true }),
         ...(result.snapshot.isSkipped && { isSkipped: true }),
         step: result.snapshot.step ?? null,
         path: snapshotPathOf(result) ?? null,
@@ -155,7 +156,11 @@ export function printResultWarnings(out: Terminal, result: Delivery, workers?: n
     out.warningParagraph(text);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.noteParagraph("The provider has signed this result, but has not recorded it on the chain.");
-  if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
+  if (result.snapshot?.isBeforeNan && result.snapshot.hasOutput)
+    out.warningParagraph(
+      `The output has the NaN in it. The files from before are in ${displayPath(join(result.outputPath, "../snapshot"))}.`,
+    );
+  else if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
     const { step, isCut } = result.snapshot;
     const at = step === undefined ? "" : `, taken when the log had reached step ${step}`;
     const text = `The output is as the command left it, and --resume takes the last good snapshot${at}.`;

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { UnfetchedResult } from "@dekuper/client/internal/results";
+import type { ExpiringVolume, UnfetchedResult } from "@dekuper/client/internal/results";
 import { formatCount } from "@dekuper/client/internal/tasks";
 import { type Alert, type DekuperError, isDekuperError, type Token } from "@dekuper/protocol";
 import { stateFolder } from "../../base/folders.ts";
@@ -10,6 +10,7 @@ import { knownMarkets, LOCAL_MARKET_NAME, readDefaultMarket } from "../../contex
 import { formatMoney } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { findExpiringVolumes, printExpiringVolumes } from "../../runs/expiring-volumes.ts";
 import {
   otherProjectFolderOf,
   projectColumnFor,
@@ -28,6 +29,7 @@ type ActiveRun = RunOverview & { readonly gpu: string | undefined; readonly aler
 interface ActiveRuns {
   readonly runs: readonly ActiveRun[];
   readonly unfetched?: readonly UnfetchedResult[];
+  readonly volumes?: readonly ExpiringVolume[];
   readonly token?: Token;
   /** Set if the market could not be read, so that runs may be billed although none is listed. */
   readonly problem?: DekuperError;
@@ -39,9 +41,9 @@ const SEARCHED_RUNS = 50;
 const ALERTS_TIMEOUT_MS = 3_000;
 const NO_LOCAL_MARKET = { isRunning: false, providers: [], parts: [] };
 
-/** `dekuper status`: shows the local market, if there is one, the active runs and the unfetched results. The exit code is about the local market only. */
+/** `dekuper status`: shows the local market, if there is one, the active runs, the unfetched results and the volumes that will expire. The exit code is about the local market only. */
 export const status: Handler<{ state?: string }> = async (context, args, options) => {
-  const [local, { runs, unfetched = [], token, problem }] = await Promise.all([
+  const [local, { runs, unfetched = [], volumes = [], token, problem }] = await Promise.all([
     readLocalMarket(context, args, options),
     readActiveRuns(context),
   ]);
@@ -51,6 +53,7 @@ export const status: Handler<{ state?: string }> = async (context, args, options
       ...market,
       runs: problem ? null : runs.map((run) => ({ ...runJson(run), alerts: run.alerts })),
       unfetched: unfetched.map(unfetchedJson),
+      volumes,
       problem: problem?.toJSON() ?? null,
     },
     exitCode: local?.exitCode ?? 0,
@@ -67,6 +70,7 @@ export const status: Handler<{ state?: string }> = async (context, args, options
       else if (token === undefined && local !== undefined) local.print(out);
       else out.line("Nothing runs.");
       printUnfetched(out, unfetched);
+      printExpiringVolumes(out, volumes);
       if (knownMarkets(stateFolder(context.env)).length > 1)
         out.paragraph("You have joined several markets. --market NAME shows your runs on another.");
       const own = runs.find((run) => otherProjectFolderOf(run) === undefined);
@@ -100,8 +104,11 @@ async function readActiveRuns(context: CommandContext): Promise<ActiveRuns> {
       ]);
       return { ...run, gpu: rented?.total, alerts };
     });
-    const unfetched = await session.dekuper.findUnfetched(listed, context.signal);
-    return { runs: await Promise.all(runs), unfetched, token: session.token };
+    const [unfetched, volumes] = await Promise.all([
+      session.dekuper.findUnfetched(listed, context.signal),
+      findExpiringVolumes(context),
+    ]);
+    return { runs: await Promise.all(runs), unfetched, volumes, token: session.token };
   } catch (problem) {
     if (!isDekuperError(problem) || context.signal.aborted) throw problem;
     const hasNoMarket =

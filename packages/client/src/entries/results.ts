@@ -19,6 +19,7 @@ export { type FetchedCheckpoint, fetchCheckpoint } from "../lease/resume/fetch-c
 export { fetchFilesAfterSnapshot } from "../lease/resume/fetch-earlier.ts";
 export { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
 export { describeSkippedFile, type SkippedEntry } from "../model/skipped-files.ts";
+export type { ExpiringVolume } from "../run/expiring-volumes.ts";
 export { type ListedFile, listingSink, MAX_COPY_BYTES, RunCopies } from "../run/memory/copies.ts";
 export { filesFromSources } from "../run/memory/host.ts";
 export {

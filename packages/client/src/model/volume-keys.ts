@@ -56,6 +56,8 @@ export interface LeaseVolumes {
     readonly missed?: string;
     /** @internal Unix time of the node's latest snapshot of the volume when the run was closed. */
     readonly lastSavedAt?: number;
+    /** @internal Unix time until which the node meant to keep the volume then. */
+    readonly keptUntil?: number;
     /** @internal Set once the user has removed the volume. */
     readonly isRemoved?: true;
   })[];

@@ -253,8 +253,10 @@ export class FolderSink implements ResultSink {
     const isChanged = files.some(({ path, content }) => next.get(path) !== content);
     if (!isChanged || !(await mayHoldSuccess(this.folder))) return;
     const earlier = { ...state.earlier };
-    // An interrupted commit or the later run's first pod may have chosen the subfolder already.
-    const aside = earlier[RECEIPT_PATH] ?? earlier[logPath(0)] ?? this.freeName();
+    // The start of the later run's pod may have chosen a subfolder for the log already.
+    const chosen = earlier[logPath(0)];
+    const aside =
+      chosen && (await tryLstat(join(this.folder, chosen))) === undefined ? chosen : this.freeName();
     for (const { path } of files) earlier[path] ??= aside;
     this.state = { ...state, earlier };
     await writeState(this.folder, this.state, this.metadata);

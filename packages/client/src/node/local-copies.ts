@@ -6,6 +6,7 @@
 import { basename } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import type { Account } from "../run/account.ts";
+import { type ExpiringVolume, type ExpiryQuery, findExpiringVolumes } from "../run/expiring-volumes.ts";
 import { COPY_RETENTION_SECONDS, endedAtOf, expireSecrets } from "../run/expiry.ts";
 import { type RunRecord, runOf } from "../run/record.ts";
 import { addressOf } from "../transport/signer.ts";
@@ -79,6 +80,11 @@ export class LocalCopies {
       account,
       records.filter(({ consumer }) => own.has(consumer)),
     ).catch(() => undefined);
+  }
+
+  /** @internal Returns the volumes that will expire at their providers. This machine has no copy of those. */
+  findExpiringVolumes(query?: ExpiryQuery): Promise<ExpiringVolume[]> {
+    return findExpiringVolumes(this.#account, query);
   }
 
   /** Deletes copies immediately, even if no other copy exists. Throws `WRONG_STATE` and deletes nothing if any is in use. */

@@ -53,6 +53,8 @@ export async function dropSupersededCheckpoints(account: Account, record: RunRec
       return step > reached && step > ((await files.checkpoints(before)(site).earlier?.())?.step ?? 0);
     };
     const isFinished = hasUnpackedCheckpoint(record);
+    // The same work may well diverge again, so a later step proves nothing.
+    if (!isFinished && before.end?.kind === "diverged") return false;
     if (!isFinished && !(await Promise.all([...run.leases.keys()].map(isPassed))).every(Boolean))
       return false;
     const others = await account.recent();

@@ -1,7 +1,7 @@
 /** Remembers in the run records when each named volume was last saved, so that a later launch notices if it is gone. */
 
 import { listCopiesAtNode, type VolumeSearch } from "../data/volumes/list.ts";
-import { namedVolumesOf } from "../data/volumes/project.ts";
+import { namedVolumesOf, type VolumeLease } from "../data/volumes/project.ts";
 import { type LeaseVolumes, projectOfVolumes, type VolumeName } from "../model/volume-keys.ts";
 import type { Account } from "./account.ts";
 import type { RunRecord } from "./record.ts";
@@ -9,22 +9,35 @@ import type { StepContext } from "./steps/context.ts";
 
 type NamedVolume = LeaseVolumes["named"][number];
 
+/** Returns the lease that has a run's volumes, even after the run's deletion. */
+export const volumeLeaseOf = ({ run, deletion }: RunRecord): VolumeLease | undefined =>
+  run?.leases[0] ?? deletion?.volumeLease;
+
+export async function deletedVolumeLeases(account: Pick<Account, "recent">): Promise<VolumeLease[]> {
+  const records = await account.recent((heads) =>
+    heads.filter(({ deletion, hasVolumes }) => deletion && hasVolumes),
+  );
+  return records.flatMap(({ deletion }) => deletion?.volumeLease ?? []);
+}
+
 /** Adds fields to a record's named volumes. Returns the same record if there are none to add. */
 function withVolumeFields(
   record: RunRecord,
   fieldsOf: (volume: Omit<VolumeName, "kind">) => Partial<NamedVolume> | undefined,
 ): RunRecord {
-  const { run } = record;
-  const [lease, ...others] = run?.leases ?? [];
-  if (run === undefined || lease?.volumes === undefined) return record;
-  const { project, named } = lease.volumes;
-  const added = named.map(({ name }) => fieldsOf({ project: projectOfVolumes(project), name }));
+  const { run, deletion } = record;
+  const before = volumeLeaseOf(record)?.volumes;
+  if (before === undefined) return record;
+  const added = before.named.map(({ name }) => fieldsOf({ project: projectOfVolumes(before.project), name }));
   if (!added.some(Boolean)) return record;
-  const volumes = { ...lease.volumes, named: named.map((one, at) => ({ ...one, ...added[at] })) };
-  return { ...record, run: { ...run, leases: [{ ...lease, volumes }, ...others] } };
+  const volumes = { ...before, named: before.named.map((one, at) => ({ ...one, ...added[at] })) };
+  if (deletion?.volumeLease)
+    return { ...record, deletion: { ...deletion, volumeLease: { ...deletion.volumeLease, volumes } } };
+  const leases = run?.leases.map((lease, site) => (site === 0 ? { ...lease, volumes } : lease)) ?? [];
+  return { ...record, run: run && { ...run, leases } };
 }
 
-/** Asks an ended run's provider when it last saved each of the run's volumes. */
+/** Asks an ended run's provider when it last saved each of the run's volumes, and how long it keeps them. */
 export async function recordVolumeSaves(
   { record, update }: Pick<StepContext, "record" | "update">,
   search: VolumeSearch,
@@ -36,7 +49,7 @@ export async function recordVolumeSaves(
   await update((now) =>
     withVolumeFields(now, ({ name }) => {
       const copy = copies.find(({ volume }) => volume.name === name);
-      return copy && { lastSavedAt: copy.volume.savedAt };
+      return copy && { lastSavedAt: copy.volume.savedAt, keptUntil: copy.volume.keptUntil };
     }),
   );
 }

@@ -45,7 +45,14 @@ const {
   enough,
 }: Request = JSON.parse(process.argv[2] ?? "");
 const { playHistory } = await withPatches(
-  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? SWEEP_FAULTS[fault] ?? JOB_FAULTS[fault] ?? MODEL_FAULTS[fault] ?? []].flat(),
+  [
+    OLD_FAULTS[fault] ??
+      MISSING_GUARDS[fault] ??
+      SWEEP_FAULTS[fault] ??
+      JOB_FAULTS[fault] ??
+      MODEL_FAULTS[fault] ??
+      [],
+  ].flat(),
   async () => {
     await injectCheapCryptography(isManaged === true);
     if (isSweep) return import("./sweeps/history.ts");

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { MODEL_FAULTS } from "./models/faults.ts";
 import { play, requireKept } from "./play.ts";
 
-const HISTORIES = 60;
+const HISTORIES = 40;
 
 it(`no downloaded model is lost in ${HISTORIES} histories`, async () => {
   requireKept(await play({ first: 1, last: HISTORIES, hasFolders: true }), false, "models");

@@ -56,6 +56,18 @@ export interface Project {
   inputsAt(node: Address): { readonly id: Hex; readonly tree: FolderTree } | undefined;
 }
 
+/** What tells where a run has left its volumes. */
+export type VolumeLease = Pick<
+  OrderedLease,
+  "taskId" | "index" | "node" | "provider" | "orderBefore" | "volumes"
+>;
+
+/** The runs from which a machine knows where its volumes were last saved. */
+export interface VolumeRuns extends Pick<RunStore, "all"> {
+  /** @internal Returns the leases of deleted runs, whose volumes outlive them. */
+  deleted?(): Promise<readonly VolumeLease[]>;
+}
+
 /** `treeOf` encrypts the task's inputs, and is undefined if there are none. */
 export function projectOf(
   name: string,
@@ -116,7 +128,7 @@ export const unreachableVolumeError = (
 
 function mismatchedVolumeError(
   name: string,
-  { node, provider }: OrderedLease,
+  { node, provider }: VolumeLease,
   protocol: number,
 ): DekuperError {
   const { code, message, hint, details } = protocolMismatch("node", protocol);
@@ -134,7 +146,7 @@ function mismatchedVolumeError(
 export async function locateVolumes<Task extends SizedTask & { readonly project?: Project | undefined }>(
   task: Task,
   search: Omit<VolumeSearch, "only" | "otherKeys"> & {
-    readonly runs?: Pick<RunStore, "all"> | undefined;
+    readonly runs?: VolumeRuns | undefined;
     /** @internal */
     readonly otherKeys?: readonly Signer[] | undefined;
     /** @internal A node that the run is abandoning, regardless of the state of its lease. */
@@ -144,15 +156,16 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
   const { project, spec } = task;
   if (project === undefined || project.named.length === 0) return task;
   const only = namedVolumesOf(project);
-  const [survey, records] = await Promise.all([
+  const [survey, records, deleted = []] = await Promise.all([
     surveyVolumes({ ...search, only }),
     search.runs ? readableRuns(search.runs) : [],
+    search.runs?.deleted?.(),
   ]);
   const { silent, runs } = survey;
   const volumes = await volumesFromSurvey(search, survey);
-  const leases = records
-    .flatMap(({ leases }) => leases)
-    .sort((one, other) => other.orderBefore - one.orderBefore);
+  const leases = [...records.flatMap(({ leases }) => leases), ...deleted].sort(
+    (one, other) => other.orderBefore - one.orderBefore,
+  );
   const named = only.map((wanted) => {
     const { name } = wanted;
     const { sides, saves } = historyFromSurvey(survey, wanted);

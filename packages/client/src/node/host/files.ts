@@ -12,6 +12,7 @@ import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
 import { openCheckpointStore } from "../checkpoint-folder.ts";
 import { chunkCache } from "../chunk-cache.ts";
+import { requireSameCopyStore } from "../copy-store.ts";
 import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
 import { folderSink } from "../folder-sink.ts";
 import { readHubLoginForInputs } from "../hub-login.ts";
@@ -176,6 +177,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         ? part && task.copyTo
         : task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
       if (!task || !copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
+      await requireSameCopyStore(task, env);
       const withheld = await copyResult({
         folder: part || folder,
         isOutputFolder: Boolean(part),

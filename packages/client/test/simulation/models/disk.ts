@@ -29,7 +29,8 @@ export class DiskMachine extends Machine {
 export function makeDiskSynchronous(): void {
   for (const name of Object.keys(fs.promises)) {
     const call: unknown = Reflect.get(fs, `${name}Sync`);
-    if (typeof call === "function") Reflect.set(fs.promises, name, async (...args: unknown[]) => call(...args));
+    if (typeof call === "function")
+      Reflect.set(fs.promises, name, async (...args: unknown[]) => call(...args));
   }
   Reflect.set(fs.promises, "open", async (...args: Parameters<typeof fs.openSync>) => {
     const fd = fs.openSync(...args);

@@ -33,6 +33,8 @@ const [GRAIN_MS, TICK_MS] = [5_000, 2_000];
 const COMMAND_MS = 3_600_000;
 const RUN_MS = 240_000;
 
+const SharedMemory = SharedArrayBuffer;
+
 class ModelHistory {
   readonly #world: World;
   readonly #machine: DiskMachine;
@@ -49,7 +51,12 @@ class ModelHistory {
     const around = { world, chain, observer: this.#books };
     const providers = [new Provider(around, 1, 2_000_000n)];
     this.#providers = providers;
-    this.#terminal = new Terminal({ ...around, machine, providers, trust: new Trust(around, providers, machine) });
+    this.#terminal = new Terminal({
+      ...around,
+      machine,
+      providers,
+      trust: new Trust(around, providers, machine),
+    });
     this.#projects = ["speech", "vision"].map((name) => {
       const project = join(root, name);
       return { project, root: project, startedIn: project, repository: [name], derivedName: "train" };
@@ -68,7 +75,8 @@ class ModelHistory {
     let isOver = false;
     const story = async (): Promise<void> => {
       for (const project of this.#projects) await this.#launch(project);
-      for (let left = random.between(6, 12); left > 0; left--) await this.#happen(random.weighted(MODEL_EVENTS));
+      for (let left = random.between(6, 12); left > 0; left--)
+        await this.#happen(random.weighted(MODEL_EVENTS));
       await this.#stayAway();
       isOver = true;
     };
@@ -194,5 +202,8 @@ class ModelHistory {
 export async function playHistory(seed: number): Promise<World> {
   makeDiskSynchronous();
   using folder = mkdtempDisposableSync(join(tmpdir(), "dekuper-models-"));
-  return await inWorld(seed, (world) => new ModelHistory(world, folder.path).play());
+  return await inWorld(seed, (world) => {
+    Object.assign(globalThis, { SharedArrayBuffer: SharedMemory }); // the files of a result folder are encrypted in it
+    return new ModelHistory(world, folder.path).play();
+  });
 }

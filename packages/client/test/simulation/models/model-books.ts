@@ -98,7 +98,11 @@ export class ModelBooks implements PodObserver {
   async #storedWeights({ record }: Model): Promise<string | undefined> {
     const checkpoints = createDiskFiles(this.#machine.state, {} as RecordStore, {}).checkpoints(record);
     const sink = memorySink();
-    await fetchCheckpoint({ key: KEY, run: record.run, checkpoints, sink } as never).catch(() => undefined);
+    await fetchCheckpoint({ key: KEY, run: record.run, checkpoints, sink } as never).catch(
+      ({ code, stack }: Error & { code?: string }) => {
+        if (code !== "NOT_FOUND") this.#world.fail("no error is a surprise", `${stack}`);
+      },
+    );
     const bytes = sink.files.get("state");
     return bytes && Buffer.from(bytes).toString();
   }
