@@ -1,5 +1,6 @@
 /** Judges the training loss of a run that writes it only to a file, such as a CSV file or TensorBoard's events. */
 
+import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   type Digest,
@@ -54,9 +55,9 @@ export async function hasDivergedInFiles(
 async function* endsOf(file: TreeFile, readRange: ReadRange): AsyncGenerator<Uint8Array> {
   const { path, size } = file;
   if (size <= 2 * END_BYTES || !/\.(jsonl|[ct]sv)$/i.test(path)) return yield* readRange(file, 0, size);
-  const head = Buffer.concat(await Array.fromAsync(readRange(file, 0, END_BYTES)));
+  const head = await buffer(readRange(file, 0, END_BYTES));
   yield head.subarray(0, head.lastIndexOf(LINE_FEED) + 1);
-  const tail = Buffer.concat(await Array.fromAsync(readRange(file, size - END_BYTES, size)));
+  const tail = await buffer(readRange(file, size - END_BYTES, size));
   yield tail.subarray(tail.indexOf(LINE_FEED) + 1);
 }
 

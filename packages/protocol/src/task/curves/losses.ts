@@ -82,7 +82,7 @@ function lossesInLine(line: string): LoggedLoss[] {
   const headings = matches.length === 0 ? [] : [...line.matchAll(HEADING_PATTERN)];
   const found = matches.flatMap(({ 1: word = "", 2: suffix, 3: text, index }) => {
     const own = suffix === undefined ? word : `${word}_${suffix}`;
-    if (lossRoleOf(own) === undefined) return [];
+    if (own !== "loss" && lossRoleOf(own) === undefined) return [];
     const before = line.slice(Math.max(0, index - 24), index);
     const above = headings.filter((heading) => heading.index < index);
     const name = qualified(own, before, above);
