@@ -109,7 +109,7 @@ function describeError({ message, isRecognized }: LastError): string {
   return isRecognized ? text : `The log ends with: ${text}`;
 }
 
-function rerunOf({ out }: CommandContext, local: LocalRun, typed: string | undefined): Rerun {
+export function rerunOf({ out }: CommandContext, local: LocalRun, typed: string | undefined): Rerun {
   const { file: path, again, startedIn, project } = local.origin;
   // Some stored runs lack both the command line and the task file's path.
   const bare = `dekuper run ${path === undefined ? "FILE" : shellQuote(displayPath(path))}`;

@@ -55,8 +55,9 @@ export function reportSweep(
       for (const line of byText(trials, ({ problem }) => (problem ? [problem] : []))) out.paragraph(line);
       const { error, advice, steps = [] } = failure ?? {};
       for (const text of [error, advice?.cause]) if (text) out.paragraph(`${failure?.name}: ${text}`);
-      const broken = ranking.ranked.filter(({ isDiverged, isFailed }) => isDiverged || isFailed);
-      const isAllBroken = broken.length === trials.length;
+      const launched = ranking.ranked.filter(({ endKind }) => endKind !== "not-launched");
+      const broken = launched.filter(({ isDiverged, isFailed }) => isDiverged || isFailed);
+      const isAllBroken = broken.length === launched.length;
       const needsLog = !advice && (isAllBroken || broken.some(({ isFailed }) => isFailed));
       if (ranking.isRanked && isAllBroken)
         out.warningParagraph(`No trial is the best: ${describeBroken(broken)}.`);

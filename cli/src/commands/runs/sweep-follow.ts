@@ -143,7 +143,8 @@ export async function followTrials(
   const hasSuccesses = unfinished.length < known.length;
   // Advice is optional, and must not hide results that have been paid for.
   const failure =
-    failed && (await explainFailedTrial(context, failed, hasSuccesses, again).catch(() => undefined));
+    failed &&
+    (await explainFailedTrial(context, failed, hasSuccesses, unfinished, again).catch(() => undefined));
   return reportSweep([...names].join(" "), results, metric, told ?? {}, token, failure);
 }
 
@@ -218,6 +219,10 @@ async function awaitEnd(
   } catch (error) {
     if (signal.aborted || !isDekuperError(error)) throw error;
     const { end } = await run.local();
-    return { folder, endKind: end?.kind === "cancelled" ? end.kind : "unknown", problem: error.message };
+    return {
+      folder,
+      endKind: end?.kind === "cancelled" || end?.kind === "not-launched" ? end.kind : "unknown",
+      problem: error.message,
+    };
   }
 }

@@ -187,6 +187,8 @@ const RULES = {
     next: "nothing",
     words: "The run was stopped before its order.",
   },
+  /** The members of its sweep or list that were launched have all failed alike. */
+  "not-launched": { isFailure: false, label: "not launched", next: "nothing" },
   "not-ordered": { isFailure: true, label: "not ordered", next: "nothing" },
 } as const satisfies Record<string, EndRule>;
 

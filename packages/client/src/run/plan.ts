@@ -36,6 +36,8 @@ import { isAwaitingRun } from "./waiting.ts";
 export type Step =
   /** Sends the first order, or starts the run on a kept or held machine. */
   | { readonly kind: "hire" }
+  /** Ends a waiting run without an order, because the other members of its group fail alike. */
+  | { readonly kind: "withdraw"; readonly error: StoredError }
   /** Finds out whether the pending order was mined, and stops the leases that the run no longer uses. */
   | { readonly kind: "settle" }
   /** Adds the orders that a controller has sent since the record was saved. */
@@ -70,6 +72,8 @@ export interface PlanFacts extends LeadFacts {
   /** The ids of the requests that other processes are working on. */
   readonly taken: ReadonlySet<string>;
   readonly canDeliver: boolean;
+  /** Why the line will not launch the run. */
+  readonly refusal?: StoredError | undefined;
 }
 
 const WAIT: Step = { kind: "wait" };
@@ -102,6 +106,7 @@ export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step 
   if (runOf(record) === undefined) {
     const isLate = facts.lead === undefined && now > (record.controller?.waitsUntil ?? now);
     if (stopRequestOf(record) || isGivenUp(record.retries.hire) || isLate) return { kind: "conclude" };
+    if (facts.refusal !== undefined) return whenDue(record, { kind: "withdraw", error: facts.refusal }, now);
     return mayOrder ? whenDue(record, { kind: "hire" }, now) : WAIT;
   }
   // The run is not being watched, so its result stays at the provider.

@@ -31,6 +31,7 @@ import { withRebuiltTask } from "./older-formats/missing-task.ts";
 import { PausedSearches } from "./paused-searches.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
 import { leaveRecordedQueues, placeIn } from "./queue-place.ts";
+import { readEarlyFailure } from "./read/early-failure.ts";
 import {
   isOpenRequest,
   isOwnOpenStop,
@@ -277,8 +278,9 @@ export class Supervisor {
 
   /** Returns the run's place in the line, which it keeps for as long as it only waits for its first provider. */
   #standInLine(record: RunRecord): Place | undefined {
+    const readFailure = (member: RunRecord) => readEarlyFailure(this.#account, member);
     if (this.#lock === undefined || !onlyWaits(record)) this.#leaveLine();
-    else this.#place ??= lineOf(this.#account).enter(record);
+    else this.#place ??= lineOf(this.#account).enter(record, readFailure);
     // By its turn, the offers will be stale, and the user may have edited the files.
     if (this.#place?.isAwake === false) this.#submitted = undefined;
     return this.#place;
@@ -323,7 +325,13 @@ export class Supervisor {
     const lead = await leadFactsOf(this.#account, record);
     return planRun(
       this.#searches.apply(record, now, this.#place?.isDue),
-      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined, ...lead },
+      {
+        sites: this.#observer.watch?.sites,
+        taken,
+        canDeliver: files.deliver !== undefined,
+        refusal: this.#place?.refusal,
+        ...lead,
+      },
       now,
     );
   }
@@ -432,6 +440,11 @@ export class Supervisor {
         const submitted = this.#submitted;
         this.#submitted = undefined;
         return launch(context, submitted, this.#options.submitted === undefined);
+      }
+      case "withdraw": {
+        const { error } = step;
+        const end = { kind: "not-launched", words: error.message, error, at: this.#account.now() } as const;
+        return context.update((now) => (onlyWaits(now) ? { ...now, end } : now));
       }
       case "settle":
         return settlePendingOrder({ ...context, record: requireStage("ordering", record) });

@@ -1,6 +1,6 @@
 import type { FindingRules } from "./rule.ts";
 
-/** What a provider finds while a run trains. */
+/** What is found only once runs have started: by their provider, or for a sweep by its supervisor. */
 export const WASTE_FINDINGS = {
   diverged: {
     consequence: "end",
@@ -21,6 +21,12 @@ export const WASTE_FINDINGS = {
     about: "task",
     isInPod: true,
     summary: "The script has logged training steps for 30 minutes without using a GPU. It saves and stops.",
+  },
+  "failing-alike": {
+    consequence: "end",
+    about: "task",
+    summary:
+      "The first trials of a sweep or a list have all failed with one error, before any step. No more are launched.",
   },
 } as const satisfies FindingRules;
 

@@ -36,14 +36,14 @@ export class GroupLimit {
     return false;
   }
 
-  /** Returns the waiting members that may launch beside those which are `launching` in this process. */
-  admitted(maxParallel: number, launching: readonly Hex[]): Set<Hex> {
+  /** Returns the waiting members that may launch beside those which are `launching` in this process, if they are `among` some. */
+  admitted(maxParallel: number, launching: readonly Hex[], among?: ReadonlySet<Hex>): Set<Hex> {
     const own = launching.filter((id) => this.#waiting.has(id));
     const free = maxParallel - this.#ordered.size - own.length;
     const admitted = new Set<Hex>();
     for (const id of this.#inOrder()) {
       if (admitted.size >= free) break;
-      if (!own.includes(id)) admitted.add(id);
+      if (!own.includes(id) && among?.has(id) !== false) admitted.add(id);
     }
     return admitted;
   }

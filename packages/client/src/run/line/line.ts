@@ -9,11 +9,13 @@
 import type { Hex } from "viem";
 import { getOrCreate } from "../../base/cached.ts";
 import { Alarm } from "../../base/clock.ts";
+import type { StoredError } from "../../model/stored-error.ts";
 import type { Account } from "../account.ts";
 import type { RecordStore } from "../host.ts";
 import { placeIn } from "../queue-place.ts";
 import type { RunRecord } from "../record.ts";
 import { isAwaitingRun } from "../waiting.ts";
+import { FailureGate, type ReadEarlyFailure } from "./failure-gate.ts";
 import { GroupLimit } from "./group-limit.ts";
 import { RecordWatch } from "./record-watch.ts";
 import { inOrderOfSubmission, onlyWaits, shapeOf } from "./shape.ts";
@@ -37,6 +39,8 @@ export class Place {
   isBusy = false;
   /** True from the offer of a machine that is paid for, until the run has tried it. */
   isCalled = false;
+  /** Set if the run is to end without a launch, because the other members of its group fail alike. */
+  refusal: StoredError | undefined;
   readonly alarm: Alarm;
   readonly lane: Lane;
   #wake: (() => void) | undefined;
@@ -48,7 +52,7 @@ export class Place {
   }
 
   get isAwake(): boolean {
-    return this.isHead || this.isCalled || !onlyWaits(this.record);
+    return this.isHead || this.isCalled || this.refusal !== undefined || !onlyWaits(this.record);
   }
 
   /** Resolves once the run is awake. Rejects with the signal's reason if it is aborted. */
@@ -60,7 +64,7 @@ export class Place {
     this.isDue = true;
     for (
       let ms = this.lane.restMs();
-      ms > 0 && !this.isCalled && onlyWaits(this.record);
+      ms > 0 && !this.isCalled && !this.refusal && onlyWaits(this.record);
       ms = this.lane.restMs()
     )
       await this.alarm.sleep(ms, signal);
@@ -82,11 +86,15 @@ interface Lane {
   restMs: () => number;
 }
 
-interface LimitedGroup {
+/** A sweep or a list that has members in the line. */
+interface Group {
   readonly limit: GroupLimit;
-  maxParallel: number;
-  /** False until the records of all members have been read. */
-  isKnown: boolean;
+  readonly gate: FailureGate;
+  readonly places: Set<Place>;
+  /** The places that have been told to end. */
+  readonly refused: Set<Place>;
+  maxParallel: number | undefined;
+  records: "unread" | "wanted" | "read";
 }
 
 /** A run that this process only follows, because another one supervises it. */
@@ -109,7 +117,7 @@ export class WaitingLine {
   readonly #lanes = new Map<string, Lane>();
   readonly #places = new Map<Hex, Place>();
   /** By the id of the group. */
-  readonly #groups = new Map<string, LimitedGroup>();
+  readonly #groups = new Map<string, Group>();
   readonly #onlookers = new Map<Hex, Set<Onlooker>>();
   readonly #watch: RecordWatch;
 
@@ -122,7 +130,7 @@ export class WaitingLine {
   }
 
   /** Adds a run that this process supervises. Its supervisor must `note` each change of the record, and `leave`. */
-  enter(record: RunRecord): Place {
+  enter(record: RunRecord, readFailure: ReadEarlyFailure): Place {
     const shape = shapeOf(record);
     const lane = getOrCreate(this.#lanes, shape, () => ({
       shape,
@@ -133,11 +141,19 @@ export class WaitingLine {
     const place = new Place(record, lane, new Alarm(this.#account.host.clock));
     lane.places.splice(lane.places.findLastIndex((other) => inOrder(other, place) <= 0) + 1, 0, place);
     this.#places.set(record.id, place);
-    const { sweepId, maxParallel } = record.trial ?? {};
-    if (sweepId !== undefined && maxParallel !== undefined) {
-      const group = getOrCreate(this.#groups, sweepId, () => this.#openGroup(sweepId, maxParallel));
+    const { sweepId, maxParallel, replica } = record.trial ?? {};
+    if (sweepId !== undefined && replica === undefined) {
+      const group = getOrCreate(this.#groups, sweepId, () => this.#openGroup(readFailure));
       group.maxParallel = maxParallel;
+      group.places.add(place);
       group.limit.note(record);
+      group.gate.note(record);
+      // A program that launches its trials one by one must not read all their records for each.
+      if (group.records === "unread" && (maxParallel !== undefined || group.places.size > 1)) {
+        group.records = "wanted";
+        this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
+      }
+      this.#refuseNext(group);
     }
     this.#watch.start();
     this.#advance(lane, place);
@@ -149,6 +165,9 @@ export class WaitingLine {
     lane.places.splice(lane.places.indexOf(place), 1);
     const wasAwake = lane.awake.delete(place);
     this.#places.delete(record.id);
+    const group = this.#groupOf(record);
+    group?.places.delete(place);
+    if (group?.refused.delete(place)) this.#refuseNext(group);
     if (lane.places.length === 0) this.#lanes.delete(lane.shape);
     else if (wasAwake) this.#advance(lane);
     this.#restIfEmpty();
@@ -160,8 +179,9 @@ export class WaitingLine {
     const isNews = place !== undefined && record.revision > place.record.revision;
     if (place !== undefined && record.revision >= place.record.revision) place.record = record;
     if (place !== undefined && !onlyWaits(place.record)) place.wake();
-    const hasSlot = this.#groups.get(record.trial?.sweepId ?? "")?.limit.note(record);
-    if (hasSlot) for (const lane of this.#lanes.values()) this.#advance(lane);
+    const group = this.#groupOf(record);
+    const hasSlot = group?.limit.note(record) && group.maxParallel !== undefined;
+    if (group !== undefined && (group.gate.note(record) || hasSlot)) this.#review(group);
     else if (isNews && place.isHead) this.#advance(place.lane);
   }
 
@@ -231,6 +251,11 @@ export class WaitingLine {
 
   /** Wakes the next run of a lane, if its heads leave room for one. Nothing has changed for the others if a `newcomer` has entered. */
   #advance(lane: Lane, newcomer?: Place): void {
+    for (const head of lane.awake) {
+      if (head.isBusy || head.isCalled || !this.#isHeldBack(head)) continue;
+      head.isHead = false;
+      lane.awake.delete(head);
+    }
     const isAdmitted = this.#admission();
     const heads = [...lane.awake].filter(({ isHead }) => isHead).sort(inOrder);
     const isEligible = (place: Place): boolean => !place.isAwake && isAdmitted(place);
@@ -255,36 +280,80 @@ export class WaitingLine {
 
   /** Returns a test of whether a run's group lets one more member launch now, and whether that is this run. */
   #admission(): (place: Place) => boolean {
-    const admitted = new Map<LimitedGroup, Set<Hex>>();
+    const admitted = new Map<Group, Set<Hex>>();
     const launching = (): Hex[] =>
       [...this.#lanes.values()].flatMap(({ awake }) => [...awake].map(({ record }) => record.id));
-    return ({ record: { id, trial } }) => {
-      const group = trial?.maxParallel === undefined ? undefined : this.#groups.get(trial.sweepId);
-      if (group === undefined || !group.isKnown) return group === undefined;
-      return getOrCreate(admitted, group, () => group.limit.admitted(group.maxParallel, launching())).has(id);
+    return (place) => {
+      const group = this.#groupOf(place.record);
+      if (this.#isHeldBack(place)) return false;
+      if (group?.maxParallel === undefined) return true;
+      const { limit, maxParallel, gate, records } = group;
+      const next = () => limit.admitted(maxParallel, launching(), gate.probes);
+      return records === "read" && getOrCreate(admitted, group, next).has(place.record.id);
     };
   }
 
-  #openGroup(sweepId: string, maxParallel: number): LimitedGroup {
-    const group = { limit: new GroupLimit(), maxParallel, isKnown: false };
-    this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
+  /** Tells whether the failures of a run's group keep it from launching, for now or for good. */
+  #isHeldBack({ record }: Place): boolean {
+    const { gate } = this.#groupOf(record) ?? {};
+    return (
+      gate !== undefined && (gate.probes?.has(record.id) === false || gate.refusalOf(record) !== undefined)
+    );
+  }
+
+  #groupOf({ trial }: RunRecord): Group | undefined {
+    return trial && this.#groups.get(trial.sweepId);
+  }
+
+  #openGroup(readFailure: ReadEarlyFailure): Group {
+    const isHere = (id: Hex): boolean => this.#places.has(id);
+    const group: Group = {
+      limit: new GroupLimit(),
+      gate: new FailureGate(this.#account.host.clock, readFailure, isHere, () => this.#review(group)),
+      places: new Set(),
+      refused: new Set(),
+      maxParallel: undefined,
+      records: "unread",
+    };
     return group;
   }
 
-  async #readGroup(sweepId: string, group: LimitedGroup): Promise<void> {
-    for (const record of await this.#account.recent())
-      if (record.trial?.sweepId === sweepId) group.limit.note(record);
-    group.isKnown = true;
+  /** Acts on a change in which of a group's members may launch. */
+  #review(group: Group): void {
     for (const lane of this.#lanes.values()) this.#advance(lane);
+    this.#refuseNext(group);
+  }
+
+  /** Tells the members of a broken group to end, a few at a time, because there may be thousands. */
+  #refuseNext({ places, refused, gate }: Group): void {
+    if (!gate.hasRefusal) return;
+    for (const place of places) {
+      if (refused.size >= MAX_AWAKE) return;
+      place.refusal = gate.refusalOf(place.record);
+      if (place.refusal === undefined) continue;
+      refused.add(place);
+      place.wake();
+    }
+  }
+
+  async #readGroup(sweepId: string, group: Group): Promise<void> {
+    for (const record of await this.#account.recent()) {
+      if (record.trial?.sweepId !== sweepId) continue;
+      group.limit.note(record);
+      group.gate.note(record);
+    }
+    group.records = "read";
+    this.#review(group);
   }
 
   #watchedIds(): Hex[] {
     for (const [sweepId, group] of this.#groups)
-      if (!group.isKnown) this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
-    const holders = [...this.#groups.values()].flatMap(({ limit, maxParallel }) =>
-      limit.holders(maxParallel),
-    );
-    return [...new Set([...holders, ...this.#places.keys(), ...this.#onlookers.keys()])];
+      if (group.records === "wanted") this.#readGroup(sweepId, group).catch(() => undefined); // the next poll tries again
+    const members = [...this.#groups.values()].flatMap(({ limit, gate, maxParallel }) => [
+      ...(maxParallel === undefined ? [] : limit.holders(maxParallel)),
+      ...gate.awaited(),
+    ]);
+    return [...new Set([...members, ...this.#places.keys(), ...this.#onlookers.keys()])];
   }
 
   async #look(id: Hex): Promise<void> {

@@ -1,8 +1,9 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, toHex } from "viem";
+import type { EndKind } from "../../../src/model/ends.ts";
 import { storedError } from "../../../src/model/stored-error.ts";
 import type { Account } from "../../../src/run/account.ts";
 import { runsToTakeUp } from "../../../src/run/attention.ts";
@@ -11,6 +12,7 @@ import { onlyWaits } from "../../../src/run/line/shape.ts";
 import type { InternalOverview } from "../../../src/run/overview.ts";
 import { newRecord } from "../../../src/run/phase.ts";
 import type { RunRecord } from "../../../src/run/record.ts";
+import { type SweepValues, trialsOf } from "../../../src/task/trials.ts";
 import { address, aRun, aSpec } from "../../builders.ts";
 import { Scheduler } from "../../simulation/scheduler.ts";
 
@@ -49,7 +51,9 @@ async function aLine(t: TestContext, runs: readonly RunRecord[], held = runs) {
   const locks = { supervisorOf: async () => (state.isSupervised ? {} : undefined) };
   const account = { host: { clock, store: {}, locks }, load, current: load, recent: async () => runs };
   const line = lineOf(account as unknown as Account);
-  const places = new Map(held.map((record) => [record.createdAt, line.enter(record)]));
+  const errors = new Map<number, string | undefined>();
+  const readFailure = async ({ createdAt }: RunRecord) => errors.get(createdAt);
+  const places = new Map(held.map((record) => [record.createdAt, line.enter(record, readFailure)]));
   await setImmediate();
   const store = (number: number, change: Partial<RunRecord>): RunRecord => {
     const before = records.get(idOf(number)) as RunRecord;
@@ -73,7 +77,7 @@ async function aLine(t: TestContext, runs: readonly RunRecord[], held = runs) {
     return clock.run(() => clock.now() >= until);
   };
   t.after(() => [...places.values()].map((place: Place) => line.leave(place)));
-  return { line, places, state, store, step, awake, pass };
+  return { line, places, state, store, step, awake, pass, errors, clock };
 }
 
 const runsUpTo = (count: number, maxParallel?: number): RunRecord[] =>
@@ -206,5 +210,121 @@ describe("a group's limit", () => {
     store(1, ENDED);
     await pass(1);
     deepEqual(awake(), [3]);
+  });
+});
+
+describe("a sweep whose trials fail before their first step", () => {
+  type Outcome = (values: Record<string, string>, number: number) => string | undefined;
+  const IMPORT_ERROR = "ModuleNotFoundError: No module named 'helpers'";
+
+  async function aSweep(t: TestContext, values: SweepValues, maxParallel?: number, allow?: string[]) {
+    const runs = trialsOf(values).map((own, at): RunRecord => {
+      const { task, ...run } = aWaitingRun(at + 1);
+      const trial = { sweepId: "group", sweep: "job", number: at + 1, values: own, maxParallel };
+      return { ...run, trial, task: task && { ...task, allow } };
+    });
+    const line = await aLine(t, runs);
+    await line.pass(5);
+    const end = (kind: EndKind) => ({ end: { kind, words: "", at: 5, seconds: 10 }, isClosed: true });
+    /** Plays on a market with two machines. `errorOf` returns undefined for a trial that succeeds. */
+    const play = async (errorOf: Outcome): Promise<{ launched: number[]; refusals: string[] }> => {
+      const [launched, running, refusals]: [number[], number[], string[]] = [[], [], []];
+      for (;;) {
+        const [next] = line.awake();
+        const refusal = line.places.get(next ?? 0)?.refusal;
+        if (next !== undefined && refusal !== undefined) {
+          refusals.push(refusal.message);
+          line.step(next, end("not-launched"));
+        } else if (next !== undefined && running.length < 2) {
+          for (const list of [launched, running]) list.push(next);
+          line.step(next, { run: aRun() });
+        } else {
+          const done = running.shift();
+          if (done === undefined) return { launched, refusals };
+          line.errors.set(done, errorOf(runs[done - 1]?.trial?.values ?? {}, done));
+          line.step(done, end(line.errors.get(done) === undefined ? "succeeded" : "failed"));
+          await setImmediate();
+        }
+      }
+    };
+    return { ...line, play, end };
+  }
+
+  for (const maxParallel of [2, undefined])
+    it(`tries values across its range, and ends the rest, with a limit of ${maxParallel}`, async (t) => {
+      const { play } = await aSweep(t, ["LR=1..30"], maxParallel);
+      const { launched, refusals } = await play((_, number) => `${IMPORT_ERROR} (pid ${number}00)`);
+      deepEqual(launched, [1, 2, 3, 4, 7, 13, 18, 24, 30]);
+      equal(refusals.length, 21);
+      match(
+        refusals[0] ?? "",
+        /^Not launched, because 9 trials failed alike before any step: ModuleNotFound/,
+      );
+    });
+
+  it("pays for a dozen of a thousand trials", async (t) => {
+    const { play } = await aSweep(t, ["a=1..10", "b=1..10", "c=1..10"], 2);
+    const { launched, refusals } = await play(() => IMPORT_ERROR);
+    ok(launched.length <= 12);
+    equal(launched.length + refusals.length, 1_000);
+  });
+
+  it("tries each value that the error quotes, but not each seed", async (t) => {
+    const { play } = await aSweep(t, ["lr=11..18", "seed=1..20"], 2);
+    const { launched } = await play(({ lr }) => `error: unrecognized arguments: --lr ${lr}`);
+    equal(new Set(launched.map((number) => Math.ceil(number / 20))).size, 8);
+    ok(launched.length <= 16);
+  });
+
+  const commands = ["a", "b", "c"].flatMap((script) =>
+    Array.from({ length: 10 }, (_, seed) => `python ${script}.py --seed ${seed}`),
+  );
+  const complete: Record<string, readonly [SweepValues, Outcome]> = {
+    "only the first value of a grid fails": [
+      ["model=a,b", "seed=1..15"],
+      ({ model }) => (model === "a" ? "KeyError" : undefined),
+    ],
+    "only the last value of a range works": [
+      ["LR=1..30"],
+      ({ LR }) => (LR === "30" ? undefined : "ValueError"),
+    ],
+    "only one value works, and the errors quote the others": [
+      ["model=101..130"],
+      ({ model }) => (model === "129" ? undefined : `Unknown model ${model}`),
+    ],
+    "one script of a list works": [
+      { commands },
+      (values) => (values["command line"]?.includes("b.py") ? undefined : IMPORT_ERROR),
+    ],
+    "the errors differ": [["LR=1..30"], (_, number) => (number === 2 ? "KeyError" : IMPORT_ERROR)],
+  };
+  for (const [name, [values, errorOf]] of Object.entries(complete))
+    it(`launches all if ${name}`, async (t) =>
+      equal((await (await aSweep(t, values, 2)).play(errorOf)).launched.length, 30));
+
+  it("launches all if that is allowed", async (t) => {
+    const { play } = await aSweep(t, ["LR=1..30"], 2, ["failing-alike"]);
+    equal((await play(() => IMPORT_ERROR)).launched.length, 30);
+  });
+
+  it("goes on in order if the failures had made steps, or lacked memory", async (t) => {
+    const { step, end, awake } = await aSweep(t, ["LR=1..30"], 1);
+    for (const number of [1, 2, 3]) step(number, { run: aRun(), ...end("failed") });
+    await setImmediate();
+    deepEqual(awake(), [4]);
+  });
+
+  it("waits for its last probe only until that has outlived the failures", async (t) => {
+    const { step, end, awake, errors, pass } = await aSweep(t, ["model=a,b", "seed=1,2,3,4,5"], 2);
+    for (const number of [1, 2, 3, 4, 5]) {
+      errors.set(number, "KeyError");
+      step(number, { run: aRun(), ...end("failed") });
+    }
+    await setImmediate();
+    step(6, { run: aRun() });
+    await pass(100);
+    deepEqual(awake(), []);
+    await pass(60);
+    deepEqual(awake(), [7]);
   });
 });
