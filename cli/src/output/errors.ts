@@ -1,4 +1,4 @@
-import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
+import { DekuperError, type ErrorDetails, isDekuperError, toJson, withoutControls } from "@dekuper/protocol";
 import { formatTime } from "./format.ts";
 import { MIN_WRAP_WIDTH } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -67,13 +67,13 @@ const INDENT = " ".repeat(7);
 export function printError(out: Terminal, error: DekuperError, debug: boolean): void {
   if (out.hasEvents) out.event("error", { error: error.toJSON() });
   else if (out.json) {
-    out.streams.stdout.write(`${toJson({ error: error.toJSON() })}\n`);
+    out.line(toJson({ error: error.toJSON() }));
   } else {
     const { isTTY, columns } = out.streams.stderr;
     const room = isTTY ? Math.max(MIN_WRAP_WIDTH, columns - INDENT.length) : Number.POSITIVE_INFINITY;
     const say = (label: string, text: string) => {
       // A command stays on one line, so that it can be pasted.
-      const lines = text
+      const lines = withoutControls(text)
         .split("\n")
         .flatMap((line) => (line.startsWith("dekuper ") ? out.typed(line) : wrapLine(out.typed(line), room)));
       for (const [index, line] of lines.entries())
@@ -94,7 +94,7 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     say(`${out.paintNote("cyan", "hint:")}  `, error.hint);
     if (error.code !== "USAGE") out.note(out.paintNote("gray", `       ${error.code}`));
   }
-  if (debug) out.streams.stderr.write(`${error.stack}\n${describeCause(error.cause)}`);
+  if (debug) out.streams.stderr.write(withoutControls(`${error.stack}\n${describeCause(error.cause)}`));
 }
 
 /** Returns true if an error detail is worth printing. Booleans and amounts in base units are meant for programs. */

@@ -24,7 +24,7 @@ export class LiveLines {
   /** Prints a permanent line above the lines that are being redrawn. */
   above(line: string): void {
     this.clear();
-    this.#out.line(line);
+    this.#out.logLine(line);
     this.#timer ??= setTimeout(() => this.#paint(), REDRAW_INTERVAL_MS).unref();
   }
 
@@ -49,7 +49,7 @@ export class LiveLines {
     const shown = this.#lines.length <= most ? this.#lines : this.#lines.slice(0, most - 1);
     const more = this.#lines.length - shown.length;
     const lines = more === 0 ? shown : [...shown, `and ${more} more`];
-    for (const line of lines) this.#out.line([...line].slice(0, columns - 1).join(""));
+    for (const line of lines) this.#out.logLine([...line].slice(0, columns - 1).join(""));
     this.#height = lines.length;
   }
 }

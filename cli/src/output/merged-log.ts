@@ -15,7 +15,7 @@ interface WorkerLineBuffer {
 
 /** Merges the logs of workers on stdout. A terminal shows unfinished lines live, below the others. */
 export function createMergedLog(out: Terminal, workers: number): MergedLog {
-  if (out.columns === undefined) return new MergedLog(workers, (line) => out.line(line));
+  if (out.columns === undefined) return new MergedLog(workers, (line) => out.logLine(line));
   const live = new LiveLines(out);
   return new MergedLog(workers, (line) => live.above(line), { live });
 }

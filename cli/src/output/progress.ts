@@ -27,7 +27,7 @@ export function createProgress(out: Terminal) {
   const draw = () => {
     frame += 1;
     const room = Math.max(10, (stderr.columns || 80) - 4);
-    const text = `${current ?? ""}${detail === "" ? "" : `: ${detail}`}`;
+    const text = out.printable(`${current ?? ""}${detail === "" ? "" : `: ${detail}`}`, stderr);
     wipe();
     stderr.write(
       `${out.paintNote("cyan", SPINNER_FRAMES[frame % SPINNER_FRAMES.length] ?? "")} ${text.slice(0, room)}`,

@@ -2,7 +2,6 @@ import { createInterface, type Interface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { DekuperError } from "@dekuper/protocol";
 import type { Terminal } from "./terminal.ts";
-import { wrapText } from "./width.ts";
 
 /** The columns that a question leaves free for a short answer. */
 const ANSWER_COLUMNS = " yes".length;
@@ -45,7 +44,7 @@ export async function askText(
   const { stdin, stderr } = out.streams;
   // A no-break space keeps the choices on the line of the question's last word.
   const text = choices === undefined ? question : `${question}\u00a0${out.paintNote("gray", choices)}`;
-  const lines = wrapText(text, stderr.columns && stderr.columns - ANSWER_COLUMNS);
+  const lines = out.noteLines(text, ANSWER_COLUMNS);
   const last = lines.pop()?.replaceAll("\u00a0", " ");
   for (const line of lines) stderr.write(`${line}\n`);
   const prompt = createInterface({ input: stdin, output: stderr });
@@ -65,7 +64,7 @@ export async function askPassword(out: Terminal, question: string, signal: Abort
   }
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() });
   const prompt = createInterface({ input: out.streams.stdin, output: silent, terminal: true });
-  out.streams.stderr.write(`${question} `);
+  out.streams.stderr.write(`${out.printable(question, out.streams.stderr)} `);
   const password = await readPromptLine(out, prompt, "", signal);
   out.streams.stderr.write("\n");
   return password;

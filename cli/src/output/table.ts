@@ -56,7 +56,7 @@ export function formatTable(
   const room = out.columns || Number.POSITIVE_INFINITY;
   const all = columns.map((column, at) => ({
     ...column,
-    cells: rows.map((row) => measure(row[at] ?? "", column)),
+    cells: rows.map((row) => measure(out.printable(row[at] ?? ""), column)),
   }));
   const shown = out.isVerbose ? all : withoutSpares(all, room);
   const { placed, limit } = fit(shown, room);
@@ -142,7 +142,8 @@ function fit(
  * left out.
  */
 export function printFields(out: Terminal, fields: readonly Field[]): void {
-  for (const line of formatFields(fields, out.columns, (name) => out.dim(name))) out.line(line);
+  const shown = fields.map(([name, value]): Field => [name, value && out.printable(value)]);
+  for (const line of formatFields(shown, out.columns, (name) => out.dim(name))) out.line(line);
 }
 
 /** Returns the lines that `printFields` prints, for a stream that is `columns` wide. */

@@ -1,5 +1,5 @@
 import { styleText } from "node:util";
-import { toJson } from "@dekuper/protocol";
+import { toJson, withoutControls } from "@dekuper/protocol";
 import { withOptions } from "../base/command-line.ts";
 import type { Invocation } from "../base/invocation.ts";
 import { type Caller, callerOf } from "./caller-messages.ts";
@@ -16,6 +16,13 @@ const NOTE_STYLE: Style = "cyan";
 /** Puts a label before a text, but after its leading empty lines. */
 const labelled = (label: string, text: string): string => text.replace(/^\n*/, (gap) => `${gap}${label} `);
 
+/** Splits a text at the sequences with which `paint` turns bold type and our colours on and off. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: these sequences begin with ESC
+const OWN_STYLE = /(\u001b\[(?:1|22|3[1-69]|90)m)/;
+
+const jsonEscapeOf = (character: string): string =>
+  `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
 /** A command's standard streams, supplied by the process or by a test. */
 export interface Streams {
   readonly stdout: NodeJS.WriteStream;
@@ -26,6 +33,8 @@ export interface Streams {
 /**
  * Prints a command's output. Results go to stdout and everything else to stderr, so that results can be piped. Colours are
  * used only on a terminal, and `NO_COLOR` is respected.
+ *
+ * Messages quote the text of users and providers, so nothing is printed here with characters that would steer the terminal.
  */
 export class Terminal {
   readonly streams: Streams;
@@ -52,7 +61,32 @@ export class Terminal {
 
   /** Prints a line of the command's result on stdout. */
   line(text = ""): void {
+    // JSON leaves some of these characters unescaped, and a program must get its values whole.
+    this.logLine(this.json ? withoutControls(text, jsonEscapeOf) : this.printable(text));
+  }
+
+  /** Prints a line of a task's log as it is. `createLogSanitizer` decides what a log may contain. */
+  logLine(text: string): void {
     this.streams.stdout.write(`${text}\n`);
+  }
+
+  /** Shows control characters as `?`. Our own colours stay, if the stream has colours. */
+  printable(text: string, stream = this.streams.stdout): string {
+    const shown = withoutControls(text);
+    if (shown === text || styleText("bold", "x", { stream }) === "x") return shown;
+    return text
+      .split(OWN_STYLE)
+      .map((piece, at) => (at % 2 === 1 ? piece : withoutControls(piece)))
+      .join("");
+  }
+
+  /** Returns the printable lines of a text for stderr, word-wrapped on a terminal with `margin` columns to spare. */
+  noteLines(text: string, margin = 0): string[] {
+    const { stderr } = this.streams;
+    return wrapText(
+      this.printable(text, stderr),
+      stderr.isTTY && stderr.columns ? stderr.columns - margin : undefined,
+    );
   }
 
   /** Prints an event as one line of JSON. Does nothing without `--events`. */
@@ -62,15 +96,13 @@ export class Terminal {
 
   /** Prints a status line on stderr, word-wrapped on a terminal. Does nothing with `--json` or `--quiet`. */
   note(text: string): void {
-    const { stderr } = this.streams;
-    if (!this.json && !this.isQuiet)
-      stderr.write(`${wrapText(text, stderr.isTTY ? stderr.columns : undefined).join("\n")}\n`);
+    if (!this.json && !this.isQuiet) this.streams.stderr.write(`${this.noteLines(text).join("\n")}\n`);
   }
 
   /** Prints a message on stderr, even with `--json`. The text is word-wrapped on a terminal. */
   tell(text: string, style?: Style): void {
     const { stderr } = this.streams;
-    for (const line of wrapText(this.typed(text), stderr.isTTY === true ? stderr.columns : undefined))
+    for (const line of this.noteLines(this.typed(text)))
       stderr.write(`${style === undefined ? line : this.paintNote(style, line)}\n`);
   }
 
@@ -96,7 +128,7 @@ export class Terminal {
 
   /** Prints a paragraph of the result on stdout, word-wrapped on a terminal. */
   paragraph(text: string, style?: Style): void {
-    for (const line of wrapText(this.typed(text), this.columns))
+    for (const line of wrapText(this.printable(this.typed(text)), this.columns))
       this.line(style === undefined ? line : this.paint(style, line));
   }
 

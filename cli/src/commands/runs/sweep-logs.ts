@@ -48,7 +48,7 @@ export const groupLogs: GroupHandler<LogsOptions> = async (context, group, _, op
     const reader = dekuper.read(run, signal);
     const workers = await reader.workerCount();
     const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
-    const merged = new MergedLog(ranks.length, (line) => out.line(`${name.padEnd(width)} | ${line}`));
+    const merged = new MergedLog(ranks.length, (line) => out.logLine(`${name.padEnd(width)} | ${line}`));
     const shown = createLogSanitizer(out);
     const texts = ranks.map((rank) => ({ worker: rank, log: "", decoder: new TextDecoder() }));
     const readAll = reader.logs.bind(reader);
