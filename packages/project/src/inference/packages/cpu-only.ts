@@ -15,9 +15,11 @@ const JAX_TRAINERS = ["flax", "optax", "haiku", "equinox"];
 const bringsCuda = ({ name, extras = "", versions }: Requirement): boolean =>
   /cuda|gpu/.test(extras) || (name.startsWith("jax") && /cuda/.test(name + versions));
 
+/** `script` is the text of the main script. If that trains with torch, JAX belongs to another part of the project. */
 export function cpuOnlyFindings(
   { requirements, options, torch, cuda }: InstallRecipe,
   imports: ReadonlySet<string>,
+  script = "",
 ): TaskWarning[] {
   const frameworksIn = (names: readonly string[]): string[] =>
     names.flatMap((name) => GPU_FRAMEWORK.exec(name)?.[1] ?? []);
@@ -29,7 +31,8 @@ export function cpuOnlyFindings(
     const message = `${torch.pin.file} asks for ${torch.pin.name} without CUDA, which cannot use the GPUs. List a CUDA build.`;
     return [{ kind: "cpu-only-packages", message }];
   }
-  const trainsWithJax = usesOnly("jax") || JAX_TRAINERS.some((name) => imports.has(name));
+  const trainsWithJax =
+    usesOnly("jax") || (JAX_TRAINERS.some((name) => imports.has(name)) && !script.includes(".backward("));
   // conda-forge picks a build for the machine by itself.
   if (!trainsWithJax || requirements.some(bringsCuda) || options.some((one) => one.startsWith("--conda ")))
     return [];

@@ -146,7 +146,7 @@ export async function planInstallation(
       ...recipe.warnings,
       ...local.warnings,
       ...(torch ? torchWarnings(torch.pin, torch.isCertain, !recipe.isIsolated) : []),
-      ...(gpus > 0 ? cpuOnlyFindings(recipe, wishes.imports) : []),
+      ...(gpus > 0 ? cpuOnlyFindings(recipe, wishes.imports, search.sources?.[0]?.text ?? own) : []),
       ...loginWarnings(addresses),
     ],
   };

@@ -1,10 +1,13 @@
 import { msg, onCommandLine, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import { allowsOnlyOlderThan, allowsVersion, type Requirement, versionBounds } from "./versions.ts";
 
-/** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
-const TEMPLATE_TORCH_VERSIONS = ["2.7.1", "2.13.99"];
-/** A constraint that allows all of these versions is satisfied by the template's image in any market. */
-const POSSIBLE_TORCH_VERSIONS = ["2.6.0", ...TEMPLATE_TORCH_VERSIONS, "2.99"];
+/** The oldest and the newest torch of the template's images: a local market's on Volta, and NVIDIA's preview of 2.14. */
+const IMAGE_TORCH_VERSIONS = ["2.10.0", "2.13.99"];
+/** What a local market installs for cards before Volta. A pin that excludes it must not get such a card. */
+const OLD_CARDS_TORCH_VERSION = "2.7.1";
+
+const fitsImages = ({ versions }: Pick<Requirement, "versions">): boolean =>
+  IMAGE_TORCH_VERSIONS.every((version) => allowsVersion(versions, version));
 
 /** The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA]. */
 const DEFAULT_CUDA = [
@@ -39,8 +42,7 @@ export function torchPinOf(requirements: readonly Requirement[]): Requirement | 
     allowsOnlyOlderThan(versions, "0.99") || versions.includes("==");
   return (
     requirements.find(
-      (one) =>
-        isTorch(one) && !POSSIBLE_TORCH_VERSIONS.every((version) => allowsVersion(one.versions, version)),
+      (one) => isTorch(one) && !(fitsImages(one) && allowsVersion(one.versions, OLD_CARDS_TORCH_VERSION)),
     ) ??
     TORCH_COUPLED_PACKAGES.flatMap((name) =>
       requirements.filter((one) => one.name === name && isExact(one)),
@@ -57,8 +59,6 @@ export function requiredCudaVersion(
   const runtime = requirements.find(({ name }) => /^nvidia-cuda-runtime(-cu\d+)?$/.test(name));
   const named = parseCudaBuild(pin?.versions ?? "") ?? /^==(\d+\.\d+)/.exec(runtime?.versions ?? "")?.[1];
   if (named !== undefined || pin === undefined) return named;
-  const fitsImage = TEMPLATE_TORCH_VERSIONS.every((version) => allowsVersion(pin.versions, version));
-  if (isTorch(pin) && fitsImage && !pin.versions.includes("==")) return undefined;
   const ofIndex = indexes.map(parseCudaBuild).find((build) => build !== undefined);
   if (ofIndex !== undefined || !/^(torch|torchaudio|torchvision)$/.test(pin.name)) return ofIndex;
   const column = pin.name === "torchvision" ? 1 : 0;
@@ -77,6 +77,7 @@ export function torchWarnings(
   isCertain: boolean,
   canLift: boolean,
 ): TaskWarning[] {
+  if (!isCertain && isTorch({ name }) && fitsImages({ versions })) return [];
   const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
   const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
   const message = isCertain

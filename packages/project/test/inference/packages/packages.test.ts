@@ -227,7 +227,7 @@ describe("a project's torch", () => {
       ["torch==2.4.0", "12.1"],
       ["Torch ~= 2.5.1 \\\n  --hash=sha256:00", "12.4"],
       ["torch<2.1", "11.7"],
-      ["torch>=2.9", "13.0"],
+      ["torch>=2.12", "13.0"],
       ["torch<2.8", "12.6"],
       ["torch==2.4.0+cu118", "11.8"],
       ["--extra-index-url https://example.org/whl/cu124/\ntorch==2.4.0", "12.4"],
@@ -244,6 +244,11 @@ describe("a project's torch", () => {
       );
     }
     assert.equal((await required("torch==2.4.0", { gpus: 0 })).cuda, undefined);
+  });
+
+  it("gets no warning if the images fit its range", async () => {
+    for (const text of ["torch>=2.7", "torch>=2.9", "torch>=2.2,<2.20"])
+      assert.equal((await required(text)).said, "", text);
   });
 
   it("gets only the cards that its packages are compiled for", async () => {
@@ -363,6 +368,7 @@ it("a build without CUDA is no mistake if another framework may use the GPUs", a
   assert.doesNotMatch(await saidOf("import jax, torch", "jax[cuda12]\ntorch==2.4.0+cpu"), /without CUDA/);
   assert.doesNotMatch(await saidOf("import jax, torch", "jax\ntorch"), /without CUDA/);
   assert.doesNotMatch(await saidOf("import tensorflow", "jax\ntensorflow"), /without CUDA/);
+  assert.doesNotMatch(await saidOf("import flax, torch\nloss.backward()", "flax\ntorch"), /without CUDA/);
   assert.match(await saidOf("import flax, torch", "flax\ntorch"), /jax without CUDA/);
 });
 
