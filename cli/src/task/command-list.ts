@@ -1,30 +1,13 @@
-/** `--commands FILE`: reads a list of unrelated command lines, and finds the task that all its jobs share. */
+/** `--commands FILE`: reads a list of commands, and finds the task that all its jobs share. */
 
 import { createReadStream } from "node:fs";
 import { parse } from "node:path";
 import { trialsOf } from "@dekuper/client/internal/tasks";
-import { hasSweepPlaceholder, SCRIPT_EXTENSION } from "@dekuper/project/command";
-import { DekuperError, decodeFile } from "@dekuper/protocol";
+import { readTaskFile } from "@dekuper/client/node";
+import { hasSweepPlaceholder, jobCommandsOf, MAX_LIST_MIB, SCRIPT_EXTENSION } from "@dekuper/project/command";
+import { DekuperError, decodeFile, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context/context.ts";
 import { findTask, taskForCommand } from "./find-task.ts";
-
-/** Enough for the longest list, with 1,600 characters in each line. */
-const MAX_LIST_MIB = 16;
-
-/** Returns the commands in a list's text. As in a script, `#` starts a comment line, and a final `\` continues a line. */
-export function commandsIn(text: string): string[] {
-  const commands: string[] = [];
-  let begun = "";
-  for (const line of `${text}\n`.split(/\r\n?|\n/)) {
-    if (begun === "" && line.trimStart().startsWith("#")) continue;
-    const isContinued = /(?<!\\)(\\\\)*\\$/.test(line);
-    begun += isContinued ? line.slice(0, -1) : line;
-    if (isContinued) continue;
-    if (begun.trim() !== "") commands.push(begun.trim());
-    begun = "";
-  }
-  return commands;
-}
 
 async function readList({ out }: Pick<CommandContext, "out">, path: string): Promise<string> {
   const chunks: Buffer[] = [];
@@ -54,11 +37,15 @@ export async function findListedTask(
   context: Pick<CommandContext, "out">,
   path: string,
 ): Promise<typeof findTask> {
-  const commands = commandsIn(await readList(context, path));
-  trialsOf({ commands });
+  const text = await readList(context, path);
+  const commandsFor = (file?: TaskFile): string[] => {
+    const commands = jobCommandsOf(text, file);
+    trialsOf({ commands, isSplit: true });
+    return commands;
+  };
   const name = /^(-$|\/dev\/|\/proc\/)/.test(path) ? "jobs" : parse(path).name;
   return async (words, options, here = process.cwd()) => {
-    if (words.length === 0) return taskForCommand(commands, { ...options, name, isList: true }, here);
+    if (words.length === 0) return taskForCommand(commandsFor(), { ...options, name, isList: true }, here);
     const task = await findTask(words, options, here);
     if (task.arguments !== undefined)
       throw new DekuperError(
@@ -69,8 +56,11 @@ export async function findListedTask(
         },
       );
     const isTyped = task.inference !== undefined || SCRIPT_EXTENSION.test(words[0] ?? "");
-    if (!isTyped) return { ...task, commands };
-    if (task.array === undefined && task.file && hasSweepPlaceholder(task.file)) return { ...task, commands };
+    // The launch reports what is wrong with the file, after flags such as --duration have completed it.
+    const file = task.file ?? (await readTaskFile(task.path, { duration: "1h" }).catch(() => undefined));
+    if (!isTyped) return { ...task, commands: commandsFor(file) };
+    if (task.array === undefined && file && hasSweepPlaceholder(file))
+      return { ...task, commands: commandsFor(file) };
     throw new DekuperError("USAGE", "--commands has the commands, so it goes alone or with a task file.", {
       hint: "To pass each line as arguments, say where: -- python eval.py '$SWEEP_ARGS'",
     });

@@ -45,6 +45,7 @@ export async function loadDraft(
   const from = {
     file: among ? { ...file, only: undefined } : file,
     files: allFilesOf(draft),
+    leftOut: excludedPathsOf(draft),
     env,
     project: taskFileOf(draft).name,
   };

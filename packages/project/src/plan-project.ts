@@ -10,12 +10,13 @@ import {
   type TaskSpec,
   type TaskWarning,
 } from "@dekuper/protocol";
+import { absentGpuFindings } from "./command/absent-gpus.ts";
 import { multirunHints } from "./command/hydra-multirun.ts";
 import { installerVariablesFor, withInstaller, withPrelude } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { launcherFindings, type Spread } from "./command/launcher.ts";
 import { slurmHints } from "./command/slurm-detection.ts";
-import { readCommandSources } from "./command/sources.ts";
+import { findCommandSources } from "./command/sources.ts";
 import { commandOf, restartCommandOf, type TaskCommand } from "./command/task-command.ts";
 import { unreadSweepFindings } from "./command/unread-sweep.ts";
 import { carriedWarningsOf } from "./inference/carried-warnings.ts";
@@ -71,7 +72,8 @@ export async function planProject(request: ProjectRequest): Promise<ProjectPlan>
     throw invalidFieldError("command", "nothing", "a command such as python3 /input/train.py");
   const restartCommand = restartCommandOf(file);
   const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
-  const scripts = await readCommandSources(command, inputs);
+  const sources = await findCommandSources(command, inputs);
+  const scripts = sources.map(({ text }) => text);
   const variables = request.variablesFor([command.text, setup ?? "", ...scripts]);
   const shared = await planSharedFolders({ file, variables, inputs, links, lab, existsHere });
   const standIns = await planStandIns({ file, env: variables, inputs, local: request.layout, links });
@@ -98,6 +100,11 @@ export async function planProject(request: ProjectRequest): Promise<ProjectPlan>
       ...(await slurmHints(command.text, inputs)),
       ...multirunHints(command.text, scripts),
       ...(await launcherFindings(command, file.translated?.commandText, request.spread, inputs)),
+      ...absentGpuFindings(
+        [{ path: "", text: command.text }, ...sources],
+        variables,
+        request.spread.resources.gpus,
+      ),
       ...(await unreadSweepFindings(file, command, inputs)),
     ],
   };

@@ -64,7 +64,7 @@ async function add(context: CommandContext, args: readonly string[], flags: Flag
   await dekuper
     .plan(wanted.path, {
       ...options,
-      sweep: wanted.commands && { commands: wanted.commands },
+      sweep: wanted.commands && { commands: wanted.commands, isSplit: true },
       access: { ...options.access, confirmAccess },
       signal: context.signal,
     })

@@ -30,7 +30,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const wanted = await taskFromCommandLine(context, args, flags);
   const session = await context.session();
   const swept = sweepWithArray(wanted.array, { ...taskFlagsOf(context), ...flags });
-  const values = wanted.commands ? { commands: wanted.commands } : swept;
+  const values = wanted.commands ? { commands: wanted.commands, isSplit: true } : swept;
   const trials = values && trialsOf(values);
   const { resume, earlier, previous, wait } = { ...flags, ...normalizeResumeFlags(flags) };
   const options = await taskOptionsOf(context, wanted, { isLaunch: false });

@@ -48,7 +48,7 @@ export async function sweep(
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();
   const reporter = new Reporter(context);
-  const swept = wanted.commands ? { commands: wanted.commands } : flags.sweep;
+  const swept = wanted.commands ? { commands: wanted.commands, isSplit: true } : flags.sweep;
   const values = trialsOf(swept).map(maskTrialValues);
   let isSubmitted = false;
   const taskOptions = await taskOptionsOf(context, wanted);

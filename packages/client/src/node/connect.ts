@@ -377,7 +377,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const shared = { sweep: file.name, ...("commands" in values && { kind: "list" as const }), maxParallel };
     const results = { isChosen: options.to !== undefined, setAside };
     let origin: Origin | undefined;
-    return trialsOf(values).map((values, at) => {
+    return trialsOf(values, file).map((values, at) => {
       const own = taskOfTrial(file, at + 1, values);
       const submission = this.#submissionOf(
         path,

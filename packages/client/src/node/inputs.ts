@@ -5,6 +5,7 @@ import type { TaskWarning } from "@dekuper/protocol";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import { isWithin } from "@dekuper/protocol/host";
 import type { InputSummary } from "../model/input-facts.ts";
+import { ignoredInputFindings } from "../task/ignored-inputs.ts";
 import { placeholdersFor, withEmptyFolders } from "../task/inputs/empty-folders.ts";
 import { type LocalInput, layOutInputs } from "../task/inputs/layout.ts";
 import { lfsPointersError } from "../task/inputs/lfs.ts";
@@ -18,7 +19,7 @@ import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
 import { folderRulesOf, type RulesContext } from "./inputs/folder-rules.ts";
 import { gitMetadataOf } from "./inputs/git-metadata.ts";
 import { hasTrackedFiles, ignoredMatchesOf } from "./inputs/git-rules.ts";
-import { listExcludedPaths } from "./inputs/left-out.ts";
+import { ignoredFilesOf, listExcludedPaths } from "./inputs/left-out.ts";
 import { namedPathOf, resolveInputPaths } from "./inputs/named.ts";
 import { foreignEntriesOf, type OtherRoles, otherRolesOf } from "./inputs/other-roles.ts";
 import { SharedLinks } from "./inputs/shared-links.ts";
@@ -164,6 +165,7 @@ async function finishInputs(
     assignFilesToRanks(file, inputs),
   );
   const layout = withEmptyFolders(sent, empty, remote);
+  const missed = await ignoredInputFindings(file, layout, remote, ignoredFilesOf(inputs));
   const metadata = await gitMetadataOf(file, inputs, layout, signal);
   const resultFolders = await resultFoldersAround(await Promise.all(inputs.map(({ root }) => real(root))));
   return {
@@ -173,7 +175,7 @@ async function finishInputs(
     ...(tokens.length > 0 && { tokens }),
     leftOut: [...new Set([...withheld, ...(await listExcludedPaths(inputs))])],
     commits,
-    warnings: [...warnings, ...screened.warnings, ...layout.warnings],
+    warnings: [...warnings, ...screened.warnings, ...missed, ...layout.warnings],
   };
 }
 

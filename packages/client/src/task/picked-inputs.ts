@@ -12,6 +12,7 @@ import { isKeyPath } from "@dekuper/project/secrets";
 import { DekuperError, isRemote, msg, subject, type TaskFile } from "@dekuper/protocol";
 import ignore, { type Ignore } from "ignore";
 import { blobFile } from "../data/sources.ts";
+import { type IgnoredFiles, ignoredInputFindings } from "./ignored-inputs.ts";
 import { withEmptyFolders } from "./inputs/empty-folders.ts";
 import { type InputLayout, type LocalInput, layOutInputs } from "./inputs/layout.ts";
 import type { PickedFile } from "./inputs/picked-folder.ts";
@@ -39,11 +40,21 @@ export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
 
 const createGlobMatcher = (): Ignore => ignore({ ignorecase: false, allowRelativePaths: true });
 
-/** Lays out the picked files that a task file lists as inputs. `remote` holds the destination paths of its other inputs. */
+/** A browser has not opened the excluded folders, so whatever the code names in one counts as being there. */
+const ignoredAmong = (leftOut: readonly string[]): IgnoredFiles => ({
+  paths: leftOut.map(normalizePath),
+  kindAt: async (path) => (leftOut.includes(path) || baseNameOf(path).includes(".") ? "file" : "folder"),
+});
+
+/**
+ * Lays out the picked files that a task file lists as inputs. `remote` holds the destination paths of its other inputs, and
+ * `leftOut` those that were excluded from the picked folder.
+ */
 export async function layOutPicked(
   file: TaskFile,
   picked: readonly PickedFile[],
   remote: readonly string[],
+  leftOut: readonly string[] = [],
 ): Promise<InputLayout> {
   const files = picked.filter(({ path }) => !path.endsWith("/"));
   // Browsers do not expose file modes, so shell scripts and files named in the command are made executable.
@@ -96,7 +107,12 @@ export async function layOutPicked(
     empty,
     remote,
   );
-  return { ...layout, ...(tokens.length > 0 && { tokens }), warnings: [...warnings, ...layout.warnings] };
+  const missed = await ignoredInputFindings(file, layout, remote, ignoredAmong(named.has("") ? leftOut : []));
+  return {
+    ...layout,
+    ...(tokens.length > 0 && { tokens }),
+    warnings: [...warnings, ...missed, ...layout.warnings],
+  };
 }
 
 export const notPickedError = (field: string, from: string): DekuperError =>

@@ -1,4 +1,4 @@
-import { withCommandLine, withOverrides } from "@dekuper/project/command";
+import { jobCommandsOf, withCommandLine, withOverrides } from "@dekuper/project/command";
 import { DekuperError, MAX_TRIALS, msg, option, subject, type TaskFile } from "@dekuper/protocol";
 import { holdsWrittenSecret, replaceValues, secretsIn } from "./env/inline-secrets.ts";
 import { requireNoRoles } from "./roles.ts";
@@ -10,16 +10,27 @@ export { isOverride };
 export type TrialValues = Readonly<Record<string, string>>;
 
 /** What varies between trials: arguments such as `lr=1e-3,1e-4`, or a list of unrelated command lines. */
-export type SweepValues = readonly string[] | { readonly commands: readonly string[] };
+export type SweepValues =
+  | readonly string[]
+  | {
+      /** A command that only prepares the later ones, such as `cd sub`, is put before each of them, and is no job. */
+      readonly commands: readonly string[];
+      /** @internal Set if that has been done, so that each command is a job. */
+      readonly isSplit?: boolean;
+    };
 
 /** Where the values of a list's job have its command. No variable or override can have this name. */
 export const COMMAND_KEY = "command line";
 
 export const formatCount = (count: number | bigint): string => count.toLocaleString("en-US");
 
-/** Returns every combination of the values, in order, or one trial for each command. Throws `USAGE`. */
-export function trialsOf(values: SweepValues): readonly TrialValues[] {
-  if ("commands" in values) return jobsOf(values.commands);
+/** Returns every combination of the values, in order, or one trial for each job of a list for `file`. Throws `USAGE`. */
+export function trialsOf(values: SweepValues, file?: TaskFile): readonly TrialValues[] {
+  if ("commands" in values) {
+    requireCommands(values.commands);
+    const commands = values.isSplit ? values.commands : jobCommandsOf(values.commands, file);
+    return commands.map((line) => ({ [COMMAND_KEY]: line }));
+  }
   const swept = values.map(parseSweep);
   requireDistinct(swept.map(({ name }) => name.replace(/^\++/, name.match(/[./@]/) ? "" : "+")));
   const count = swept.reduce((product, one) => product * one.count, 1n);
@@ -37,10 +48,9 @@ export function trialsOf(values: SweepValues): readonly TrialValues[] {
   return trials;
 }
 
-function jobsOf(commands: readonly string[]): TrialValues[] {
+function requireCommands(commands: readonly string[]): void {
   const isBlank = commands.some((line) => line.trim() === "");
-  if (!isBlank && commands.length > 0 && commands.length <= MAX_TRIALS)
-    return commands.map((line) => ({ [COMMAND_KEY]: line }));
+  if (!isBlank && commands.length > 0 && commands.length <= MAX_TRIALS) return;
   const got = isBlank ? "an empty command" : `${formatCount(commands.length)} commands`;
   throw new DekuperError(
     "USAGE",

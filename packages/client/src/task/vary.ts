@@ -3,7 +3,7 @@
  * asks a registry, which is too slow to repeat for thousands of trials that differ in a few values.
  */
 
-import { commandOf, restartCommandOf } from "@dekuper/project/command";
+import { absentGpuFindings, commandOf, restartCommandOf, unsetVariablesIn } from "@dekuper/project/command";
 import { baseNameOf, folderOf } from "@dekuper/project/files";
 import type { TaskFile } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
@@ -11,14 +11,15 @@ import { validateSpec } from "./checks.ts";
 import { maskingVariables, placeOfSecret } from "./env/inline-secrets.ts";
 import { reviewVariables, variablesOf } from "./env/task-variables.ts";
 import type { PreparedTask } from "./task.ts";
-import type { TrialValues } from "./trials.ts";
+import { COMMAND_KEY, type TrialValues } from "./trials.ts";
 
 const SCRIPT = /\.(py|sh|bash|sbatch|slurm|r|jl|js)$/i;
 const OUTSIDE_PATH = /^([/~]|\.\.(\/|$))/;
 
 /**
  * Returns a function that gives two trials the same key if loading them would find the same: their values name the same
- * programs, the same folders outside the project, and the same files among those that `first` has left out.
+ * programs, the same folders outside the project, and the same files among those that `first` has left out. The lines
+ * of a list must also depend on the same variables.
  */
 export function loadingKeysOf(first: PreparedTask): (values: TrialValues) => string {
   const leftOut = new Set(first.inputFacts?.leftOut.map((path) => baseNameOf(path.replace(/\/$/, ""))));
@@ -28,11 +29,12 @@ export function loadingKeysOf(first: PreparedTask): (values: TrialValues) => str
     ...word.split("/").filter((name) => leftOut.has(name)),
   ];
   return (values) =>
-    Object.values(values)
-      .flatMap((value) => {
+    Object.entries(values)
+      .flatMap(([name, value]) => {
+        const variables = name === COMMAND_KEY && value.includes("$") ? unsetVariablesIn(value) : [];
         const words = value.split(/[\s"'=;&|(),[\]]+/);
         // A value with several words may be a command line, which begins with its program.
-        return [...(/\s/.test(value) ? words.slice(0, 1) : []), ...words.flatMap(keysOf)];
+        return [...(/\s/.test(value) ? words.slice(0, 1) : []), ...words.flatMap(keysOf), ...variables];
       })
       .join("\0");
 }
@@ -56,7 +58,7 @@ export function varyTask(base: PreparedTask, baseFile: TaskFile, file: TaskFile)
   const masking = maskingVariables({ command: text, setup: "", inputs: "" });
   const isShared = (name: string): boolean => !swept.has(name) && placeOfSecret(name) !== "command";
   const shared = Object.entries(base.spec.env).filter(([name]) => isShared(name) || swept.has(name));
-  const { secrets, warnings } = reviewVariables(own, {}, undefined, masking);
+  const { secrets, warnings: ofVariables } = reviewVariables(own, {}, undefined, masking);
   const restartCommand = restartCommandOf(file);
   const varied = {
     name: file.name,
@@ -65,6 +67,8 @@ export function varyTask(base: PreparedTask, baseFile: TaskFile, file: TaskFile)
     ...(restartCommand && { restartCommand: [...restartCommand] }),
     env: { ...Object.fromEntries(shared), ...variablesOf(own), ...masking },
   };
+  const ofGpus = absentGpuFindings([{ path: "", text: command.text }], varied.env, base.spec.resources.gpus);
+  const warnings = [...ofVariables, ...ofGpus];
   // The setup is long, and has been checked.
   validateSpec({ ...base.spec, ...varied, setup: undefined });
   return {

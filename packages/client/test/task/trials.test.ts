@@ -95,6 +95,11 @@ describe("the jobs of a list", () => {
     assert.equal(describeTrial(maskTrialValues(secret)), "python a.py --api-key *** --n 1");
   });
 
+  it("get the commands that only prepare them, which are no jobs", () => {
+    const commands = ["arch=a", "python a.py $arch"];
+    assert.deepEqual(trialsOf({ commands }).map(describeTrial), ["arch=a; python a.py $arch"]);
+  });
+
   it("are refused if there are none, or too many", () => {
     for (const commands of [[], [" "], Array<string>(10_001).fill("true")])
       assert.throws(() => trialsOf({ commands }), /needs 1 to 10,000 commands/);

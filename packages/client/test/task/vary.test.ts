@@ -52,6 +52,18 @@ describe("a derived trial", () => {
       }
     });
 
+  it("has its own finding about a GPU that it lacks", async () => {
+    const file = fileOf({ duration: undefined, resources: { gpu: 1, duration: "1m" } });
+    const commands = ["CUDA_VISIBLE_DEVICES=0 sh fit.sh", "CUDA_VISIBLE_DEVICES=3 sh fit.sh"];
+    const [good, bad] = trialsOf({ commands }).map((own) => taskOfTrial(file, 1, own)) as [
+      TaskFile,
+      TaskFile,
+    ];
+    const base = await prepare(good);
+    const kinds = [base, varyTask(base, good, bad)].map((task) => task?.warnings?.map(({ kind }) => kind));
+    assert.deepEqual(kinds, [[], ["gpu-not-present"]]);
+  });
+
   it("is refused if a node would refuse its value", async () => {
     const [good, bad] = ["1", "a\0b"].map((LR) => taskOfTrial(fileOf({}), 1, { LR })) as [TaskFile, TaskFile];
     const base = await prepare(good);
@@ -65,6 +77,7 @@ it("trials are loaded apart only if they name other programs, outside folders or
   assert.ok(isAlike("1e-3", "0.1"));
   assert.ok(isAlike("python a.py --out 1.json /data/x/1", "python a.py --out 2.json /data/x/2"));
   assert.ok(!isAlike("python a.py", "python b.py"));
+  assert.notEqual(keyOf({ "command line": "python a.py $a" }), keyOf({ "command line": "python a.py $b" }));
   assert.ok(!isAlike("python -m one", "python -m other"));
   assert.ok(!isAlike("/data/x/1", "/scratch/x/1"));
   assert.ok(!isAlike("python a.py data/small.csv", "python a.py data/big.csv"));

@@ -8,8 +8,11 @@ export const commandsIn = (script: string): SimpleCommand[] =>
   ]);
 
 /** Returns the scripts in a command such as `srun bash -c '…'`. */
-export function inlineScriptsOf({ words }: SimpleCommand): string[] {
-  const shell = words.findIndex(({ text }) => /^(\S*\/)?(ba|da|k|z)?sh$/.test(text));
-  const option = words.findIndex(({ text }, at) => at > shell && /^-[a-z]*c$/.test(text));
-  return shell < 0 || option < 0 ? [] : words.slice(option + 1, option + 2).map(({ text }) => text);
+export const inlineScriptsOf = ({ words }: SimpleCommand): string[] =>
+  inlineScriptsIn(words.map(({ text }) => text));
+
+export function inlineScriptsIn(words: readonly string[]): string[] {
+  const shell = words.findIndex((word) => /(^|\/)(ba|da|k|z)?sh$/.test(word) && !/\s/.test(word));
+  const option = words.findIndex((word, at) => at > shell && /^-[a-z]*c$/.test(word));
+  return shell < 0 || option < 0 ? [] : words.slice(option + 1, option + 2);
 }

@@ -4,6 +4,8 @@ export interface Word {
   text: string;
   /** Like `text`, but each character that is quoted or part of a variable is masked with `"`. */
   bare: string;
+  /** The operator, such as `>>`, if the word is a redirection's target or its file descriptor, and so no argument. */
+  redirection?: string;
 }
 
 /** A program with its arguments, or a keyword such as `done`. */
@@ -13,6 +15,8 @@ export interface SimpleCommand {
   readonly end: string;
   /** True inside `$(...)` or backticks. */
   readonly isNested: boolean;
+  /** The position after `end`, and after the here-documents that follow it. */
+  readonly endsAt: number;
 }
 
 /** A parsed script, without its comments and here-documents. */
@@ -22,6 +26,8 @@ export interface ShellSyntax {
   readonly hasBashOperator: boolean;
   /** The variables that the shell expands, as written, such as `$A` or `${B:-1}`. Here-documents and arithmetic count. */
   readonly expansions: readonly string[];
+  /** False if the script ends inside quotes, a substitution or a here-document. */
+  readonly isComplete: boolean;
 }
 
 /** The scanner's state for one nesting level: the script itself, or a command substitution in it. */
@@ -29,10 +35,14 @@ interface NestingLevel {
   readonly closer: "" | ")" | "`";
   words: Word[];
   word?: Word | undefined;
+  /** The redirection that waits for its target. */
+  redirection?: string | undefined;
   parentheses: number;
   isQuoted: boolean;
 }
 
+/** Characters that mean nothing to the shell, in quotes or outside. */
+const PLAIN_TEXT = /[\w./:=,+%@-]+/y;
 const OPERATOR = /&&|\|\||\|&|;;&?|;&|[;&|()\n]/y;
 const REDIRECTION = /&>>?|<<<|[<>]&|>>|>\||<>|[<>]/y;
 const HERE_DOCUMENT = /<<-?[ \t]*((?:'[^'\n]*'|"[^"\n]*"|[^\s;&|()<>'"])+)/y;
@@ -42,8 +52,7 @@ const BASH_VARIABLE =
 const BASH_OPERATORS: ReadonlySet<string> = new Set(["&>", "&>>", "<<<", "|&", ";&", ";;&"]);
 
 /**
- * Splits a shell script into commands in a single pass. The result is only used for warnings and to choose a shell, so any
- * text is accepted and the grammar is not checked.
+ * Splits a shell script into commands in a single pass. Any text is accepted, and the grammar is not checked.
  */
 export function parseShell(script: string): ShellSyntax {
   return new Scanner(script).read();
@@ -66,6 +75,7 @@ class Scanner {
   private marks: string[] = [];
   private readonly expansions: string[] = [];
   private hasBashOperator = false;
+  private isCutOff = false;
   private at = 0;
 
   constructor(script: string) {
@@ -74,9 +84,18 @@ class Scanner {
 
   read(): ShellSyntax {
     while (this.at < this.script.length)
-      if (!this.expansion() && !this.quotation() && !this.separator()) this.add(this.next(), false);
+      if (!this.plainText() && !this.expansion() && !this.quotation() && !this.separator())
+        this.add(this.next(), false);
     this.endCommand("");
-    return { commands: this.commands, hasBashOperator: this.hasBashOperator, expansions: this.expansions };
+    const { commands, hasBashOperator, expansions } = this;
+    const isOpen = this.isCutOff || this.level.isQuoted || this.outer.length + this.marks.length > 0;
+    return { commands, hasBashOperator, expansions, isComplete: !isOpen };
+  }
+
+  private plainText(): boolean {
+    const text = this.take(PLAIN_TEXT)?.[0];
+    if (text !== undefined) this.add(text, this.level.isQuoted);
+    return text !== undefined;
   }
 
   /** Consumes an escape, a substitution or a variable: the syntax that is also active inside double quotes. */
@@ -102,8 +121,9 @@ class Scanner {
       this.add("", true);
     } else if (this.level.isQuoted) this.add(this.next(), true);
     else {
-      const [, plain, escaped] = this.take(/'([^']*)'?|\$'((?:[^'\\]|\\.)*)'?/sy) ?? [];
+      const [, plain, escaped, closer] = this.take(/(?:'([^']*)|\$'((?:[^'\\]|\\.)*))('?)/sy) ?? [];
       if (plain === undefined && escaped === undefined) return false;
+      this.isCutOff ||= closer === "";
       this.hasBashOperator ||= escaped !== undefined;
       this.add(plain ?? escaped ?? "", true);
     }
@@ -126,7 +146,12 @@ class Scanner {
     }
     const mark = this.take(HERE_DOCUMENT)?.[1];
     if (mark !== undefined) this.marks.push(mark);
-    const gap = mark ?? (this.take(/[ \t]+/y) ?? this.take(REDIRECTION))?.[0];
+    const redirection = mark === undefined ? this.take(REDIRECTION)?.[0] : undefined;
+    if (redirection !== undefined) {
+      if (level.word && /^\d$/.test(level.word.bare)) level.word.redirection = redirection;
+      level.redirection = redirection;
+    }
+    const gap = mark ?? redirection ?? this.take(/[ \t]+/y)?.[0];
     const operator = gap === undefined ? this.take(OPERATOR)?.[0] : undefined;
     this.hasBashOperator ||= BASH_OPERATORS.has(gap ?? operator ?? "");
     if (gap !== undefined) level.word = undefined;
@@ -144,11 +169,16 @@ class Scanner {
       level.parentheses++;
       this.hasBashOperator ||= /^\w+\+?=$/.test(level.word?.bare ?? ""); // an array assignment
     } else if (operator === ")") level.parentheses--;
+    if (operator === "\n") this.hereDocuments();
     this.endCommand(operator);
-    if (operator !== "\n") return;
+  }
+
+  private hereDocuments(): void {
     for (const mark of this.marks) {
       const [start, end] = [this.at, mark.replace(/['"\\]/g, "")];
-      while (this.at < this.script.length && this.take(/[^\n]*\n?/y)?.[0].trim() !== end);
+      let line: string | undefined;
+      while (this.at < this.script.length && line !== end) line = this.take(/[^\n]*\n?/y)?.[0].trim();
+      this.isCutOff ||= line !== end;
       if (end === mark)
         this.noteExpansions(this.script.slice(start, this.at), /(?<!\\)\$(?:\{[^}\n]*\}|\w+)/g);
     }
@@ -184,7 +214,8 @@ class Scanner {
   }
 
   private endCommand(end: string): void {
-    this.commands.push({ words: this.level.words, end, isNested: this.outer.length > 0 });
+    this.commands.push({ words: this.level.words, end, isNested: this.outer.length > 0, endsAt: this.at });
+    this.level.redirection = undefined;
     this.level.words = [];
     this.level.word = undefined;
   }
@@ -192,7 +223,8 @@ class Scanner {
   private add(text: string, isQuoted: boolean): void {
     const { level } = this;
     if (level.word === undefined) {
-      level.word = { text: "", bare: "" };
+      level.word = { text: "", bare: "", ...(level.redirection && { redirection: level.redirection }) };
+      level.redirection = undefined;
       level.words.push(level.word);
     }
     level.word.text += text;

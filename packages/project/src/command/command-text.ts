@@ -7,6 +7,9 @@ const SHELL_WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[
 /** The words up to an operator, a redirection, a comment or the end of the line. */
 const ARGUMENTS = new RegExp(String.raw`^(?:(?:[ \t]|\\\n)+(?!\d*[<>]|#)${SHELL_WORD})*`);
 
+/** What a spec allows for one word of its command, such as the script of `sh -c`. */
+export const MAX_COMMAND_LENGTH = 65_536;
+
 /** papermill saves the notebook with its outputs after each cell. Parameters such as `-p lr 0.1` go after these options. */
 export const PAPERMILL_OPTIONS = "--log-output --no-progress-bar -k python3";
 

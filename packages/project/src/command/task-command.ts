@@ -167,12 +167,21 @@ export function withCommandLine(file: TaskFile, line: string): TaskFile {
   return {
     ...file,
     command: filled(script ?? text),
+    isListed: true,
     ...(translated && { translated: { ...translated, commandText: filled(translated.commandText) } }),
   };
 }
 
 export const hasSweepPlaceholder = ({ command = "" }: TaskFile): boolean =>
   hasPlaceholder(command, SWEEP_PLACEHOLDER);
+
+/** Tells whether the lines of a list would be arguments of the task's command, and no commands of their own. */
+export function takesListedArguments(file: TaskFile): boolean {
+  const { script, text } = toTaskCommand(file.command ?? "");
+  const startsCommand = ({ words: [first] }: SimpleCommand): boolean =>
+    first?.text.search(SWEEP_PLACEHOLDER) === 0;
+  return hasSweepPlaceholder(file) && !topCommandsOf(script ?? text).some(startsCommand);
+}
 
 const topCommandsOf = (script: string): SimpleCommand[] =>
   parseShell(script).commands.filter(({ isNested, words }) => !isNested && words[0]);

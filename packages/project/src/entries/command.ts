@@ -1,3 +1,5 @@
+export { unsetVariablesIn } from "../base/shell-variables.ts";
+export { absentGpuFindings } from "../command/absent-gpus.ts";
 export { quotedArgument, splitAtArguments } from "../command/command-text.ts";
 export {
   ACTIVATE,
@@ -26,3 +28,4 @@ export {
   withCommandLine,
   withOverrides,
 } from "../command/task-command.ts";
+export { jobCommandsOf, MAX_LIST_MIB } from "../inference/lists/jobs.ts";

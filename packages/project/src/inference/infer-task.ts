@@ -6,6 +6,7 @@
 
 import {
   DekuperError,
+  invalidFieldError,
   parseGpu,
   parseTaskFile,
   parseWorkers,
@@ -23,7 +24,12 @@ import {
   relativePathFrom,
 } from "../base/paths.ts";
 import type { ProjectFiles } from "../base/project-files.ts";
-import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "../command/command-text.ts";
+import {
+  commandTextOf,
+  MAX_COMMAND_LENGTH,
+  PAPERMILL_OPTIONS,
+  quotedArgument,
+} from "../command/command-text.ts";
 import { interpreterPrefixFor } from "../command/interpreter.ts";
 import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
@@ -101,6 +107,13 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const { files, folder = "", gpu, extra = [], variables = [], isList } = request;
   const [first = ""] = request.command;
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
+  const length = isList ? 0 : request.command.join(" ").length;
+  if (length > MAX_COMMAND_LENGTH)
+    throw invalidFieldError(
+      "command",
+      "too long a text",
+      `at most ${MAX_COMMAND_LENGTH} characters; move it into a file`,
+    );
   const requested = parseGpu(gpu ?? 0);
   const isScript = !isList && (request.launcher || SCRIPT_EXTENSION.test(first));
   const script = isScript ? await resolveScript(request) : undefined;

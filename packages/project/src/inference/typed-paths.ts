@@ -39,6 +39,7 @@ const LISTED_PATH = /(?<=^|[,:=[{"'] ?)\/[^\0\n,:=[\]{}"']*/g;
 const SCRIPT_PATH = /(?<=["'])\/[^\0\n,:"']*|(?<=^|[\s,:=<>])\/(?:\\ |[^\0\s,:"';&|<>()])*/g;
 /** Matches the text before a path on another machine: a URL, or a host as in `host:/data`. */
 const REMOTE_PREFIX = /:\/\/[^\s,]*$|(?:^|[\s,="'])\w[\w.@-]*:$/;
+const READS_NO_INPUT = /^(cd|mkdir|rm|touch|echo|printf|tee|test|\[\[?)$/;
 const MAX_PATH_LENGTH = 1024;
 const MAX_NAMED_PATHS = 8;
 
@@ -124,9 +125,16 @@ export async function resolveListedPaths(
   for (const line of lines) {
     const [own = ""] = await stripVenvPrefix(files, [line], folder);
     words.push((await rewriteEmbeddedPaths(files, own, SCRIPT_PATH)).text);
+    let here = folder;
     for (const command of parseShell(line).commands) {
-      const typed = argumentsOf(command).map(({ text }) => text);
-      const paths = await resolveCommandPaths(files, typed, folder);
+      const started = argumentsOf(command);
+      // A line's variables are there to hold its arguments.
+      const typed = (started.length > 0 ? started : command.words)
+        .filter(({ redirection }) => !redirection?.includes(">"))
+        .map(({ text }) => text);
+      if (typed[0] === "cd") here = (await files.locate?.(typed[1] ?? "~", here))?.path ?? here;
+      if (READS_NO_INPUT.test(typed[0] ?? "")) continue;
+      const paths = await resolveCommandPaths(files, typed, here);
       for (const one of paths.named) named.set(one.path, one);
       for (const one of paths.warnings) warnings.set(JSON.stringify(one), one);
     }

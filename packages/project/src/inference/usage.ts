@@ -13,7 +13,7 @@ export interface Usage {
 
 /** The `path` of the command among the sources. */
 const COMMAND = "The command";
-export const SETTINGS_EXTENSION = /\.(ya?ml|json|toml|cfg|conf|config|ini|gin)$/;
+export const SETTINGS_EXTENSION = /\.(ya?ml|json|toml|cfg|conf|config|ini|gin)$|(^|\/)configs?\/.*\.txt$/;
 const MAX_SETTINGS_FILES = 50;
 
 export const isShell = ({ path }: ProjectSource): boolean =>
@@ -30,6 +30,18 @@ export async function readUsage(command: string, inputs: SourceFolder): Promise<
     text: (path.endsWith(".ipynb") ? text.replaceAll('\\"', '"') : text).replace(/^[ \t]*#.*/gm, ""),
   }));
   return { sources };
+}
+
+/** Like `readUsage`, with the modules that Hydra's settings name as a `_target_`, and that no code imports. */
+export async function readUsageWithTargets(command: string, inputs: SourceFolder): Promise<Usage> {
+  const usage = await readUsage(command, inputs);
+  const modules = new Set(
+    usage.sources.flatMap(({ text }) => text.match(/(?<=_target_: ["']?)[\w.]+(?=\.\w)/g) ?? []),
+  );
+  if (modules.size === 0) return usage;
+  const { sources } = await readUsage([...modules].map((name) => `python -m ${name}`).join("\n"), inputs);
+  const known = new Set(usage.sources.map(({ path }) => path));
+  return { sources: [...usage.sources, ...sources.filter(({ path }) => !known.has(path))] };
 }
 
 /** Hydra names a folder of settings, and leaves out their extensions. */

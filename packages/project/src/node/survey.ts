@@ -17,7 +17,7 @@ import { readUsage, type Usage } from "../inference/usage.ts";
 import { SITE_FOLDERS } from "../slurm/site-folders.ts";
 import { type ObservedLayout, observeLayout } from "./layout.ts";
 import type { Env, Machine } from "./machine.ts";
-import { describeUnsetVariables } from "./unset-variables.ts";
+import { describeUnsetInList, describeUnsetVariables } from "./unset-variables.ts";
 import { unpassedVariableFindings } from "./variables.ts";
 
 interface LocalTask {
@@ -80,10 +80,14 @@ export async function localWarnings(from: TaskInShell): Promise<TaskWarning[]> {
 
 export async function environmentWarnings(from: TaskInShell): Promise<TaskWarning[]> {
   const { file, env } = from;
-  if (env === undefined) return [];
-  const { machine, usage } = await survey({ ...from, env });
+  if (env === undefined && !file.isListed) return [];
+  const { machine, usage } = await survey({ ...from, env: env ?? {} });
   const command = commandOf(file)?.text ?? "";
-  if (!usesSlurm(command)) return unpassedVariableFindings(machine, usage);
+  if (!usesSlurm(command))
+    return [
+      ...unpassedVariableFindings(machine, usage),
+      ...(file.isListed ? describeUnsetInList(machine, usage) : []),
+    ];
   return [
     ...unpassedVariableFindings(machine, usage, [...SITE_FOLDERS.keys()]),
     ...describeUnsetVariables(machine, usage, command),

@@ -22,6 +22,12 @@ export const SCRIPT_FINDINGS = {
     about: "task",
     summary: "Without a launcher, the command would use only one of its GPUs or workers.",
   },
+  "gpu-not-present": {
+    consequence: "ask",
+    about: "task",
+    summary:
+      "The task names a GPU that its pod will not have, as `CUDA_VISIBLE_DEVICES=3` does with one GPU.",
+  },
   "path-outside": {
     consequence: "ask",
     about: "task",
@@ -31,7 +37,7 @@ export const SCRIPT_FINDINGS = {
     consequence: "ask",
     about: "task",
     summary:
-      "The code reads a variable that the task does not pass, and that your shell or a Slurm cluster would set.",
+      "The code reads a variable that the task does not pass, and that your shell or a Slurm cluster would set. In a list, any variable that nothing sets counts.",
   },
   "setting-ignored": {
     consequence: "ask",

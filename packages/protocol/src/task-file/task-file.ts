@@ -532,6 +532,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
   };
   /** @internal For one trial of a parameter sweep, the names of the variables that vary between trials. */
   swept?: readonly string[];
+  /** @internal Set if the command is one job of a list. */
+  isListed?: true;
   /** @internal Set if the task is one replica of a role. */
   group?: TaskGroup;
   /** @internal For a replica, what each seat of its group takes from this machine. It has no scripts and no variable's value. */

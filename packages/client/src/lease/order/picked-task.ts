@@ -40,6 +40,8 @@ export async function loadPickedTask(from: {
   readonly file: TaskFile;
   /** The files in the task file's folder. */
   readonly files: readonly PickedFile[];
+  /** The paths that `choosePicked` has excluded. The launch stops if the code reads one. */
+  readonly leftOut?: readonly string[] | undefined;
   /** Values for the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly market: Market;
@@ -76,7 +78,7 @@ export async function loadPickedTask(from: {
     pinInputs([hubSource, earlierRunSource, webSource], { file: whole, env, runs: from, signal }),
   ]);
   const elsewhere = [...remoteInputs, ...runInputs.inputs].map(({ to }) => to);
-  const { warnings, ...inputs } = await layOutPicked(whole, files, elsewhere);
+  const { warnings, ...inputs } = await layOutPicked(whole, files, elsewhere, from.leftOut);
   await guard.checkFiles(inputs.files);
   const { network } = market;
   const task = await prepareTask({

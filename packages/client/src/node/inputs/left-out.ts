@@ -1,7 +1,13 @@
-import { readdir, realpath } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, realpath, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { below } from "@dekuper/project/files";
+import { below, parentsOf } from "@dekuper/project/files";
+import type { IgnoredFiles } from "../../task/ignored-inputs.ts";
 import type { ExcludedEntry, WalkResult } from "../../task/inputs/walk.ts";
+import { localFileSystem } from "./disk.ts";
+
+/** Enough to see past a folder's hidden files, such as `.gitkeep`. */
+const MAX_PEEKED_ENTRIES = 16;
 
 /**
  * Lists the paths excluded from the upload, as the task would see them. A path that one input excludes and another uploads
@@ -34,4 +40,27 @@ export async function listExcludedPaths(inputs: readonly WalkResult[]): Promise<
   };
   for (const { leftOut } of inputs) for (const entry of leftOut) await add(entry);
   return [...paths];
+}
+
+/** Returns what git's rules exclude from these inputs. */
+export function ignoredFilesOf(inputs: readonly WalkResult[]): IgnoredFiles {
+  const entries = inputs.flatMap(({ kind, leftOut }) => (kind === "repository" ? [] : leftOut));
+  const byPath = new Map(entries.filter(({ isIgnored }) => isIgnored).map((entry) => [entry.path, entry]));
+  return {
+    paths: [...byPath.keys()],
+    async kindAt(path) {
+      const top = [...parentsOf(path), path].map((one) => byPath.get(one)).find(Boolean);
+      // A virtual environment has a stand-in in the pod.
+      if (
+        top === undefined ||
+        ["pyvenv.cfg", "conda-meta"].some((name) => existsSync(join(top.absolute, name)))
+      )
+        return undefined;
+      const absolute = join(top.absolute, path.slice(top.path.length));
+      const facts = await stat(absolute).catch(() => undefined);
+      if (!facts?.isDirectory()) return facts && "file";
+      const names = await localFileSystem.peek(absolute, MAX_PEEKED_ENTRIES).catch(() => []);
+      return names.some(({ name }) => !name.startsWith(".")) ? "folder" : undefined;
+    },
+  };
 }

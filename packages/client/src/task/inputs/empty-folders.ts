@@ -19,7 +19,7 @@ const FOLDER_MODE = 0o755;
  * Folders owned by tools are skipped: a tool would mistake an empty one for a valid one, and `wandb` would shadow the
  * package.
  */
-const TOOL_FOLDER_NAME =
+export const TOOL_FOLDER_NAME =
   /^(\.?venv|\.env|node_modules|__pycache__|site-packages|build|dist|wandb|.+\.(egg|dist)-info|\.(git|dekuper|eggs|tox|nox|idea|vscode|pixi|conda|ipynb_checkpoints|\w+_cache))$/;
 /** Entries that identify a folder as a virtual environment, a repository, a Python package or a run's result. */
 const MARKER_FILES = ["pyvenv.cfg", "conda-meta", ".git", "__init__.py", ".dekuper"];
