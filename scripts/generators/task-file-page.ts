@@ -21,7 +21,7 @@ commands: [nvidia-smi, python3 train.py]   # lines that stop at the first failur
 \`\`\`
 
 A command fails as soon as one of its steps does, even before \`| tee\` or \`&&\`, and so does \`setup\`. A pipe that its reader closes, as in \`yes | head\`, is no failure, nor is a condition, as in \`[ -f x ] && …\` or \`… && break\`.
-Add \`|| true\` to an optional step, or \`set +e\` to turn the rule off. It does not reach into background jobs, script files or the steps inside \`$(...)\`, and files of SkyPilot and dstack keep their own rules.
+Add \`|| true\` to an optional step, or \`set +e\` to turn the rule off. It does not reach into background jobs, script files or the steps inside \`$(...)\`, and files of SkyPilot and dstack keep their own rules. A Python program that crashes there still makes the run [incomplete](pod.md#a-crash-inside-a-script).
 
 A list is read as lines if its first item contains a space or is a
 program that people run alone, such as \`nvidia-smi\`. Under \`commands\`, later items that look like command lines count too. To be sure, make \`set -e\` the first item.

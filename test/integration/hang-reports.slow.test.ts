@@ -17,7 +17,7 @@ after(() => network[Symbol.asyncDispose]());
 const SCRIPT = `import os, pathlib, threading, time
 rank, attempt = int(os.environ["NODE_RANK"]), int(os.environ["ATTEMPT"])
 def load():
-    time.sleep(9999)
+    threading.Event().wait()
 def validate():
     for _ in range(9999): time.sleep(0.5)
 for step in range(1, 15):

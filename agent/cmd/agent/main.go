@@ -24,7 +24,7 @@ import (
 	"dekuper.io/agent/internal/unconfined"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/stats"
-	"dekuper.io/agent/internal/userland/torchcheck"
+	"dekuper.io/agent/internal/userland/pyhooks"
 )
 
 const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."
@@ -70,7 +70,7 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		if err := userland.TrustProvider(string(root), root.Temporary()); err != nil {
 			fmt.Fprintln(os.Stderr, "dekuper:", err)
 		}
-		torchcheck.Offer(root.Agent())
+		pyhooks.Offer(root.Agent())
 		commit.Offer(root)
 		return userland.Start(words[0], words[1:])
 	case command == "setup" && len(words) >= 1: // The daemon puts it before the command of a task with a setup.

@@ -13,7 +13,7 @@ import (
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/slurm"
 	"dekuper.io/agent/internal/userland"
-	"dekuper.io/agent/internal/userland/torchcheck"
+	"dekuper.io/agent/internal/userland/pyhooks"
 )
 
 // How long to wait for `serve` in a pod that has just started.
@@ -46,7 +46,7 @@ func prepare(root paths.Root) error {
 	if err := userland.CopyPython(root.Agent()); err != nil {
 		return err
 	}
-	if err := torchcheck.Install(root.Agent()); err != nil {
+	if err := pyhooks.Install(root.Agent()); err != nil {
 		return err
 	}
 	if err := commit.Install(root); err != nil {

@@ -35,7 +35,7 @@ const (
 // runTask runs the task's own command. Programs that it leaves in the background can still write to the log.
 func (f *first) runTask(order Order, told <-chan struct{}) (exitCode int) {
 	f.writtenBefore.Store(unsaved.WrittenBytes())
-	exitCode = f.checkingTorch(order, func(order Order) int {
+	exitCode = f.checkingTorch(f.reportingExits(order), func(order Order) int {
 		return f.run(order, [3]*os.File{nil, f.log, f.log}, told) // nil: /dev/null.
 	})
 	select {

@@ -22,6 +22,9 @@ const maxScriptBytes = 256 << 10
 // catches SIGINT only in order to decide whether it should run its next command.
 var shellPattern = regexp.MustCompile(`^((r?ba|da|a|m?k|z|t?c|fi)?sh|busybox)$`)
 
+// bash has its script open as descriptor 255, and dash and BusyBox as the first free one from 10 on.
+var scriptDescriptors = []string{"255", "10", "11", "12", "13"}
+
 // trapPattern captures the signals that follow the action of a `trap` command.
 var trapPattern = regexp.MustCompile(
 	`(?m)^(?:[^#\n]*[\s;&({])?trap[ \t]+(?:--[ \t]+)?(?:'[^']+'|"(?:\\.|[^"\\])+"|\w\S*)((?:[ \t]+\w+)+)`,
@@ -124,9 +127,8 @@ func (p *observed) wants(signal syscall.Signal) bool {
 	if !p.isShell() {
 		return true
 	}
-	// bash has its script open as descriptor 255, and dash and BusyBox as the first free one from 10 on.
 	script := strings.ReplaceAll(p.cmdline, "\x00", "\n")
-	for _, descriptor := range []string{"255", "10", "11", "12", "13"} {
+	for _, descriptor := range scriptDescriptors {
 		script += "\n" + readHead(p.path("fd/"+descriptor))
 	}
 	return hasTrap(script, signal)

@@ -47,15 +47,20 @@ func (f *first) findLeftovers() (commands []string) {
 			}
 			cmdline = []byte(strings.TrimSpace(string(name)))
 		}
-		commands = append(commands, incidents.NameCommand(strings.Split(string(cmdline), "\x00"), func(path string) bool {
-			if !filepath.IsAbs(path) {
-				path = folder + "/cwd/" + path
-			}
-			info, err := os.Stat(path)
-			return err == nil && info.Mode().IsRegular()
-		}))
+		commands = append(commands, nameCommand(proc.pid, strings.Split(string(cmdline), "\x00")))
 	}
 	return commands
+}
+
+// nameCommand returns a process's program and its script, without other arguments.
+func nameCommand(pid int, words []string) string {
+	return incidents.NameCommand(words, func(path string) bool {
+		if !filepath.IsAbs(path) {
+			path = "/proc/" + strconv.Itoa(pid) + "/cwd/" + path
+		}
+		info, err := os.Stat(path)
+		return err == nil && info.Mode().IsRegular()
+	})
 }
 
 // Descendants returns the PIDs of a process's children, their children, and so on.

@@ -36,6 +36,9 @@ const (
 	queryGPUIDs           = "gpus"
 	queryLook             = "look"
 	queryStacks           = "stacks"
+	queryCrashes          = "crashes"
+	queryBlockedExits     = "blocked-exits"
+	queryEndBlockedExits  = "end-exits"
 	queryInventory        = "inventory"
 )
 
@@ -142,9 +145,15 @@ func (f *first) answer(c command) {
 	case queryGPUIDs:
 		answer = os.Getenv("NVIDIA_VISIBLE_DEVICES")
 	case queryLook:
-		answer = f.progress.Look(taskProcesses(f.root.Agent()), f.pauses.generation(), !isUnconfined())
+		answer = f.progress.Look(taskProcesses(f.root.Agent()), f.exitingPIDs(), f.pauses.generation(), !isUnconfined())
 	case queryStacks:
 		answer = hang.Stacks(taskProcesses(f.root.Agent()))
+	case queryCrashes:
+		answer = f.exits.Crashes()
+	case queryBlockedExits:
+		answer = f.describeBlockedExits(c.Since)
+	case queryEndBlockedExits:
+		f.endBlockedExits(c.Since)
 	case queryInventory:
 		answer = f.takeInventory(c.Env)
 	case queryClean:

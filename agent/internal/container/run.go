@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dekuper.io/agent/internal/cleanup"
+	"dekuper.io/agent/internal/exits"
 	"dekuper.io/agent/internal/hang"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/intercept"
@@ -50,6 +51,7 @@ type first struct {
 	shm        incidents.SharedMemory
 	baseline   *cleanup.Baseline
 	progress   hang.Watch
+	exits      *exits.Watch
 	startedAt  time.Time
 }
 
@@ -68,8 +70,12 @@ func Run(root paths.Root) (int, error) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT,
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
+	ends, err := exits.NewWatch(lineageOf)
+	if err != nil {
+		return 1, err
+	}
 	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
-	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
+	f := &first{root: root, disk: disk, exits: ends, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
 	f.startedAt, f.baseline = time.Now(), baselineOf(root)
 	go f.shm.Watch(root.SharedMemory())
 	f.direct = sync.OnceValues(func() (*intercept.Starter, error) { return intercept.New(intercept.WaitForLeases()...) })

@@ -8,7 +8,8 @@ const Interval = 5 * time.Second
 // A shorter standstill is not reported to the daemon, and is no reason to ask the GPUs for their load.
 const shortestStandstill = 2 * Interval
 
-// Standstill tells the daemon for how long a worker has made no progress. Each time is at most the one before it.
+// Standstill tells the daemon for how long a worker has made no progress. Each of the first three times is at most the
+// one before it.
 type Standstill struct {
 	Seconds int `json:"seconds"`
 	// QuietSeconds is the time without any sign of life.
@@ -20,8 +21,12 @@ type Standstill struct {
 	// IsGPUBusy means that the ranks may be waiting for a long kernel.
 	IsGPUBusy bool `json:"isGpuBusy,omitempty"`
 	// IsOpaque means that the program that matters is no Python.
-	IsOpaque bool   `json:"isOpaque,omitempty"`
-	Ranks    []Rank `json:"ranks,omitempty"`
+	IsOpaque bool `json:"isOpaque,omitempty"`
+	// IsServer is Look.IsServer.
+	IsServer bool `json:"isServer,omitempty"`
+	// ExitSeconds is the time for which a process has been idle although its main script is over.
+	ExitSeconds int    `json:"exitSeconds,omitempty"`
+	Ranks       []Rank `json:"ranks,omitempty"`
 }
 
 // Clock times the standstills of one attempt. It counts looks, so time in which the agent could not look is left out.
@@ -49,7 +54,10 @@ func (c *Clock) Add(look Look, countBusyGPUs func() int) *Standstill {
 		if look.Verdict != Waiting || !isExplained {
 			s.BlockedSeconds = 0
 		}
-		s.IsGPUBusy, s.IsOpaque, s.Ranks = busyGPUs > 0, look.Verdict == Opaque, look.Ranks
+		if s.ExitSeconds += step; !look.IsExiting {
+			s.ExitSeconds = 0
+		}
+		s.IsGPUBusy, s.IsOpaque, s.IsServer, s.Ranks = busyGPUs > 0, look.Verdict == Opaque, look.IsServer, look.Ranks
 	}
 	if s.Seconds < int(shortestStandstill.Seconds()) {
 		return nil

@@ -13,7 +13,7 @@ import (
 // This file tells from a thread's frames whose code it is in, and what it waits for.
 
 var (
-	standardPattern = regexp.MustCompile(`^<frozen |/lib(64)?/python3\.\d+/`)
+	standardPattern = regexp.MustCompile(`^<frozen |/lib(64)?/python3\.\d+/|/python-hooks/`)
 	// A file without an extension is the launcher of an installed command, such as torchrun.
 	libraryPattern  = regexp.MustCompile(`-packages/|/python/dekuper/|/bin/[^./]+$`)
 	socketPattern   = regexp.MustCompile(`/(socket|ssl)\.py$`)
@@ -22,10 +22,14 @@ var (
 )
 
 func isStandard(frame pystack.Frame) bool {
-	return standardPattern.MatchString(frame.File) && !strings.Contains(frame.File, "-packages/")
+	return standardPattern.MatchString(frame.File) && !isPackaged(frame)
 }
 
 func isLibrary(frame pystack.Frame) bool { return libraryPattern.MatchString(frame.File) }
+
+func isPackaged(frame pystack.Frame) bool { return strings.Contains(frame.File, "-packages/") }
+
+func isInTorch(frame pystack.Frame) bool { return strings.Contains(frame.File, "/torch/") }
 
 func isOwn(frame pystack.Frame) bool { return !isStandard(frame) && !isLibrary(frame) }
 
@@ -70,6 +74,13 @@ func (t thread) isServing() bool {
 	_, standard := t.innermost()
 	isInternal := slices.ContainsFunc(standard, func(frame pystack.Frame) bool { return strings.Contains(frame.File, "/multiprocessing/") })
 	return !isInternal && (t.waitsIn(serverPattern) || t.call == unix.SYS_ACCEPT || t.call == unix.SYS_ACCEPT4)
+}
+
+// isJoiningThreads reports whether Python's exit waits for the threads that are no daemons.
+func (t thread) isJoiningThreads() bool {
+	return slices.ContainsFunc(t.Frames, func(frame pystack.Frame) bool {
+		return frame.Function == "_shutdown" && strings.HasSuffix(frame.File, "/threading.py")
+	})
 }
 
 // isDebugged reports whether the thread waits for a person. State `t` is a stop by a native debugger.

@@ -30,6 +30,8 @@ def fetch():
     while True:
         try: return empty.get(timeout=0.1)
         except queue.Empty: pass
+def await_batch():
+    while True: time.sleep(0.1)
 `
 
 const logger = "def log():\n    for beat in range(10**6): print(beat, file=sys.stderr); time.sleep(0.05)\n" +
@@ -79,7 +81,7 @@ func treeOf(pid int) []int {
 }
 
 func summaryOf(look Look) string {
-	summary := []string{"unknown", "waiting", "opaque", "unclear", "working"}[look.Verdict]
+	summary := []string{"unknown", "waiting", "sleeping", "opaque", "unclear", "working"}[look.Verdict]
 	if look.Verdict != Waiting {
 		return summary
 	}
@@ -88,10 +90,26 @@ func summaryOf(look Look) string {
 	} else if look.Active > 0 {
 		summary = "spinning"
 	}
+	if look.IsServer {
+		summary += "; may serve"
+	}
 	for _, rank := range look.Ranks {
 		summary += fmt.Sprintf("; %d at %s%s", rank.Rank, rank.Place, map[bool]string{true: " stopped"}[rank.IsStopped])
 	}
 	return summary
+}
+
+// awaitLooks returns once several looks in a row are as wanted.
+func awaitLooks(t *testing.T, pid int, exiting []int, summary string) {
+	var watch Watch
+	var seen []string
+	wanted := slices.Repeat([]string{summary}, 4)
+	for deadline := time.Now().Add(patience); !slices.Equal(seen[max(0, len(seen)-len(wanted)):], wanted); time.Sleep(testInterval) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the looks were %q", slices.Compact(seen))
+		}
+		seen = append(seen, summaryOf(watch.Look(treeOf(pid), exiting, 0, false)))
+	}
 }
 
 func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
@@ -100,7 +118,9 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 		"a native deadlock with the GIL held": {"def schritt_ü():\n\n    " + deadlock + "schritt_ü()", "waiting; 0 at train.py:4, in schritt_ü"},
 		"a stopped process":                   {"os.kill(os.getpid(), 19)", "waiting; 0 at train.py:2, in <module> stopped"},
 		"a library that polls, and a logger":  {logger + "import loader\nfor _ in range(9): loader.fetch()", "waiting; 0 at train.py:6, in fetch"},
-		"a long sleep":                        {"time.sleep(3600)", "waiting; 0 at train.py:2, in <module>"},
+		"a long sleep":                        {"time.sleep(3600)", "sleeping"},
+		"a sleep without end":                 {"time.sleep(10**7)", "waiting; 0 at train.py:2, in <module>"},
+		"a library that polls a service":      {"import loader\nloader.await_batch()", "sleeping"},
 		"a spin lock": {
 			"libc.pthread_spin_init(lock, 0)\nfor _ in 1, 2: libc.pthread_spin_lock(lock)", "spinning; 0 at train.py:3, in <module>",
 		},
@@ -122,13 +142,13 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 			"import subprocess\nsubprocess.run(['bash', '-c', 'while echo >>weights; do read -t 0.1; done'])", "unclear",
 		},
 		"a hang below a shell that has worked before": {
-			"os.execlp('sh', 'sh', '-c', 'head -c 200M /dev/zero | sha1sum >/dev/null; $0 -c \"import time; time.sleep(3600)\"; :', sys.executable)",
+			"os.execlp('sh', 'sh', '-c', 'head -c 200M /dev/zero | sha1sum >/dev/null; $0 -c \"import time; time.sleep(10**7)\"; :', sys.executable)",
 			"waiting; 0 at <string>:1, in <module>",
 		},
 		"a loop at one line": {"for _ in range(10**6): libc.poll(None, 0, 20)", "working"},
 		"a breakpoint":       {"breakpoint()\npass", "working"},
 		"a server":           {"import socketserver as s\ns.TCPServer(('127.0.0.1', 0), s.BaseRequestHandler).serve_forever()", "working"},
-		"a server's thread":  {"import asyncio\nthreading.Thread(target=asyncio.new_event_loop().run_forever).start()\ntime.sleep(3600)", "working"},
+		"a server's thread":  {"import asyncio\nthreading.Thread(target=asyncio.new_event_loop().run_forever).start()\nthreading.Event().wait()", "waiting; may serve; 0 at train.py:4, in <module>"},
 		// Since 3.15, such a loop has no iterator, and keeps its index in the frame.
 		"a loop over a list of equal items": {"for _ in [None] * 10**6: libc.poll(None, 0, 20)", "working"},
 		"a thread at work": {
@@ -139,16 +159,34 @@ func TestEachKindOfWaitGetsItsVerdict(t *testing.T) {
 		for _, python := range pythons(t) {
 			t.Run(name+" in "+python, func(t *testing.T) {
 				t.Parallel()
+				awaitLooks(t, start(t, python, test.script), nil, test.wanted)
+			})
+		}
+	}
+}
+
+func TestOnlyLoadKeepsAProgramWhoseScriptIsOverFromWaiting(t *testing.T) {
+	const handler = "import atexit\n@atexit.register\ndef flush():\n    "
+	for name, test := range map[string]struct{ script, wanted string }{
+		"a handler that tries again for ever": {handler + "for n in range(10**6): time.sleep(0.05)", "waiting; 0 at train.py:5, in flush"},
+		"a handler that spins":                {handler + "libc.pthread_spin_init(lock, 0); libc.pthread_spin_lock(lock); libc.pthread_spin_lock(lock)", "waiting; 0 at train.py:5, in flush"},
+		"a library's thread":                  {"import loader\nthreading.Thread(target=loader.fetch).start()", "waiting; 0 at loader.py:5, in fetch"},
+		"a child": {
+			"import multiprocessing as mp\ndef watch(): libc.pause()\nmp.get_context('fork').Process(target=watch).start()",
+			"waiting; 0 at train.py:3, in watch",
+		},
+		"a server's thread": {
+			"import socketserver as s\ndef serve(): s.TCPServer(('127.0.0.1', 0), None).serve_forever()\nthreading.Thread(target=serve).start()",
+			"waiting; may serve; 0 at train.py:3, in serve",
+		},
+		"a handler that uploads": {handler + "while True: open('/dev/null', 'wb').write(bytes(10_000)); time.sleep(0.05)", "working"},
+		"a thread that computes": {"threading.Thread(target=lambda: sum(n for n in range(10**12))).start()", "working"},
+	} {
+		for _, python := range pythons(t) {
+			t.Run(name+" in "+python, func(t *testing.T) {
+				t.Parallel()
 				pid := start(t, python, test.script)
-				var watch Watch
-				var seen []string
-				wanted := slices.Repeat([]string{test.wanted}, 4)
-				for deadline := time.Now().Add(patience); !slices.Equal(seen[max(0, len(seen)-len(wanted)):], wanted); time.Sleep(testInterval) {
-					if time.Now().After(deadline) {
-						t.Fatalf("the looks were %q", slices.Compact(seen))
-					}
-					seen = append(seen, summaryOf(watch.Look(treeOf(pid), 0, false)))
-				}
+				awaitLooks(t, pid, []int{pid}, test.wanted)
 			})
 		}
 	}
@@ -166,6 +204,7 @@ func TestOnlyACertainWaitCountsAsBlocked(t *testing.T) {
 		"a rank computes beside one at GPU": {spinning, 1, false, false},
 		"a spin lock without a GPU":         {Look{Verdict: Waiting, Active: 1}, 0, true, false},
 		"another program":                   {Look{Verdict: Opaque}, 0, true, false},
+		"a long sleep":                      {Look{Verdict: Sleeping}, 0, true, false},
 		"signs of life":                     {Look{Verdict: Unclear}, 0, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,7 +3,6 @@ package hang
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +18,8 @@ const (
 	Unknown Verdict = iota
 	// Waiting means that no interpreter has moved on, except to poll inside a library.
 	Waiting
+	// Sleeping means that a rank waits for the clock: in one long sleep, or between a library's polls of something outside.
+	Sleeping
 	// Opaque means that the program that matters is no Python, so a wait cannot be told from work.
 	Opaque
 	// Unclear means signs of life that a hang may have too, such as a loop of the task's own around a sleep.
@@ -34,8 +35,11 @@ const (
 	busyFaultsPerSecond = 20
 )
 
-// A sleep that ends within this time is no hang.
-const longestSleep = 5 * time.Minute
+const (
+	// A sleep of the task's own that ends within shortSleep is a sign of life. One beyond longestSleep stands for ever.
+	shortSleep   = 5 * time.Minute
+	longestSleep = 24 * time.Hour
+)
 
 var subprocessPattern = regexp.MustCompile(`/subprocess\.py$`)
 
@@ -47,7 +51,12 @@ type Look struct {
 	Active int
 	// IsComputing is true if any of these does more than spin on a flag.
 	IsComputing bool
-	Ranks       []Rank
+	// IsServer is true if a background thread may be waiting for requests. Libraries such as W&B and fsspec keep
+	// the same kind of thread, so the daemon decides, by whether the log has steps.
+	IsServer bool
+	// IsExiting is true if a process is idle although its main script is over. Ranks then has only those processes.
+	IsExiting bool
+	Ranks     []Rank
 }
 
 func judge(before, now sample) (look Look) {
@@ -95,12 +104,17 @@ func judge(before, now sample) (look Look) {
 		raise(Opaque)
 	}
 	// A server beside other programs may be a dashboard.
-	if slices.ContainsFunc(ranks, (*process).isServer) {
+	isServer := func(p *process) bool { return p.threads[0].isServing() }
+	if slices.ContainsFunc(ranks, isServer) {
 		raise(Unclear)
-		if !slices.ContainsFunc(ranks, func(p *process) bool { return !p.isServer() }) {
+		if !slices.ContainsFunc(ranks, func(p *process) bool { return !isServer(p) }) {
 			raise(Working)
 		}
 	}
+	if slices.ContainsFunc(ranks, (*process).isSleeping) {
+		raise(Sleeping)
+	}
+	look.IsServer = slices.ContainsFunc(ranks, (*process).mayServeInThread)
 	if look.Verdict != Working {
 		look.Ranks = now.describe(ranks)
 	}
@@ -141,7 +155,7 @@ func (t thread) judgeMain(was thread, hasMoved bool) Verdict {
 		return Working
 	case t.state == 'D' || t.bytes != was.bytes:
 		return Unclear // A slow disk looks like a dead one.
-	case t.isPolling() && isOwn(caller) && (hasRun || t.sleepsFor > 0 && t.sleepsFor <= longestSleep):
+	case t.isPolling() && isOwn(caller) && (hasRun || t.sleepsFor > 0 && t.sleepsFor <= shortSleep):
 		return Unclear
 	}
 	return Waiting
@@ -163,9 +177,16 @@ func (p *process) waitsForProgram() bool {
 	return p.threads[0].call == unix.SYS_WAIT4 || p.threads[0].waitsIn(subprocessPattern)
 }
 
-// isServer reports whether the main thread waits for requests, or only keeps the process alive for a thread that does.
-func (p *process) isServer() bool {
+// isSleeping reports whether the main thread is in a sleep that will end. torch sleeps only between its looks at
+// another rank or at a lock, and a queue's or a lock's timeout is no sleep.
+func (p *process) isSleeping() bool {
 	main := p.threads[0]
-	isInTorch := slices.ContainsFunc(main.calls(), func(frame pystack.Frame) bool { return strings.Contains(frame.File, "/torch/") })
-	return main.isServing() || main.isDozing() && !isInTorch && slices.ContainsFunc(p.threads, thread.isServing)
+	caller, _ := main.innermost()
+	return main.sleepsFor > 0 && main.sleepsFor <= longestSleep && !isInTorch(caller)
+}
+
+// mayServeInThread reports whether the main thread may only keep the process alive for one that waits for requests.
+func (p *process) mayServeInThread() bool {
+	main := p.threads[0]
+	return main.isDozing() && !slices.ContainsFunc(main.calls(), isInTorch) && slices.ContainsFunc(p.threads, thread.isServing)
 }

@@ -104,9 +104,13 @@ func (s sample) ranks() (ranks []*process) {
 	return ranks[:min(len(ranks), maxRanks)]
 }
 
-// describe numbers the ranks. Those that mp.spawn or Lightning has started all have their worker's number in their
+func (s sample) describe(ranks []*process) []Rank {
+	return describeRanks(ranks, func(p *process) string { return placeOf(s.callsOf(p)) })
+}
+
+// describeRanks numbers the ranks. Those that mp.spawn or Lightning has started all have their worker's number in their
 // environment, and were started in the order of their ranks.
-func (s sample) describe(ranks []*process) (described []Rank) {
+func describeRanks(ranks []*process, placeOf func(*process) string) (described []Rank) {
 	numbers := make([]int, len(ranks))
 	for i, p := range ranks {
 		numbers[i] = rankOf(p.pid)
@@ -116,7 +120,7 @@ func (s sample) describe(ranks []*process) (described []Rank) {
 		if !areDistinct {
 			numbers[i] = numbers[i]*len(ranks) + i
 		}
-		described = append(described, Rank{numbers[i], placeOf(s.callsOf(p)), p.state == 'T'})
+		described = append(described, Rank{numbers[i], placeOf(p), p.state == 'T'})
 	}
 	return described
 }

@@ -9,9 +9,10 @@ type Watch struct {
 	pauses int64
 }
 
-// Look compares the processes with the last call. pids has parents before their children. pauses counts how often
-// the agent has stopped them, which wakes every thread, and is negative while they are stopped.
-func (w *Watch) Look(pids []int, pauses int64, hasOwnNetwork bool) (look Look) {
+// Look compares the processes with the last call. pids has parents before their children, and exiting those whose
+// main script is over. pauses counts how often the agent has stopped them, which wakes every thread, and is negative
+// while they are stopped.
+func (w *Watch) Look(pids, exiting []int, pauses int64, hasOwnNetwork bool) (look Look) {
 	w.lock.Lock()
 	defer w.lock.Unlock()
 	now := takeSample(pids, w.last)
@@ -19,7 +20,7 @@ func (w *Watch) Look(pids []int, pauses int64, hasOwnNetwork bool) (look Look) {
 		now.networkBytes = countNetworkBytes()
 	}
 	if !w.last.at.IsZero() {
-		look = judge(w.last, now)
+		look = judgeExits(w.last, now, exiting)
 	}
 	if pauses < 0 || pauses != w.pauses {
 		look = Look{}

@@ -11,6 +11,8 @@ import (
 
 // These are the kinds of incidents.
 const (
+	Crash            = "crash"
+	ExitBlocked      = "exit-blocked"
 	Failure          = "failure"
 	HostRefused      = "host-refused"
 	LeftRunning      = "left-running"
@@ -54,6 +56,10 @@ type Incident struct {
 	Host    string `json:"host,omitempty"`
 	Port    int    `json:"port,omitempty"`
 	Stage   string `json:"stage,omitempty"`
+	// Error is an exception's type, without its message.
+	Error    string `json:"error,omitempty"`
+	Place    string `json:"place,omitempty"`
+	ExitCode int    `json:"exitCode,omitempty"`
 
 	IsUnhandled bool `json:"isUnhandled,omitempty"`
 	IsWriting   bool `json:"isWriting,omitempty"`
@@ -64,7 +70,7 @@ type List []Incident
 
 // Add counts one occurrence. Once the list is full, new incidents share an entry without names.
 func (l *List) Add(incident Incident) {
-	for _, name := range []*string{&incident.Command, &incident.Program, &incident.Path, &incident.Script} {
+	for _, name := range []*string{&incident.Command, &incident.Program, &incident.Path, &incident.Script, &incident.Error, &incident.Place} {
 		*name = printable(*name)
 	}
 	isSame := func(known Incident) bool {

@@ -3,6 +3,7 @@ package serve
 import (
 	"encoding/json"
 	"net/http"
+	"time"
 )
 
 func (s *server) stacks(w http.ResponseWriter, _ *http.Request) error {
@@ -18,11 +19,16 @@ func (s *server) logStacks(_ http.ResponseWriter, r *http.Request) error {
 		Notice      string
 		Ranks       []int
 		HungAttempt int
+		// ExitSeconds ends the processes whose main script has been over for that long.
+		ExitSeconds int
 	}
 	if err := readJSON(r, &order); err != nil {
 		return err
 	}
 	s.MarkHung(order.HungAttempt)
 	s.LogStacks(order.Notice, order.Ranks)
+	if order.ExitSeconds > 0 {
+		s.EndBlockedExits(time.Duration(order.ExitSeconds) * time.Second)
+	}
 	return nil
 }

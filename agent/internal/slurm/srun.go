@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/exits"
 	"dekuper.io/agent/internal/incidents"
 	"dekuper.io/agent/internal/paths"
 )
@@ -44,6 +45,7 @@ func srun(root paths.Root, words []string) (int, error) {
 	if os.Getenv("SLURM_OVERLAP") != "" || os.Getenv("SLURM_STEP_ID") != "" {
 		given["overlap"] = "" // A step within a step would otherwise wait for its own parent.
 	}
+	reportEnd := exits.Join()
 	reservation, granted, err := ask(root, os.Getenv(controllerVariable), message{Ask: askStep, Options: given})
 	if err != nil {
 		return 1, err
@@ -97,6 +99,9 @@ func srun(root paths.Root, words []string) (int, error) {
 	}
 	if exitCode != 0 && exitCode != exitTerminated && !wasCancelled {
 		report(root, incidents.Failed, "srun")
+	}
+	if !wasCancelled {
+		reportEnd(exitCode)
 	}
 	return exitCode, nil
 }

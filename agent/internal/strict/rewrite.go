@@ -115,7 +115,7 @@ func (r *rewriter) compound(command syntax.Command) {
 // list makes the left side of `&&` a statement of its own, to which `set -e` applies.
 func (r *rewriter) list(list *syntax.BinaryCmd, at position) {
 	isAnd := list.Op == syntax.AndStmt
-	isSplit := isAnd && !at.isLast && !at.isCondition && !isProbe(list.X) && !isBranch(list.Y)
+	isSplit := isAnd && !at.isLast && !at.isCondition && !IsCondition(list)
 	if isSplit {
 		r.insert(list.Pos().Offset(), "{ ")
 	}
@@ -161,6 +161,14 @@ func stagesOf(stmt *syntax.Stmt) []*syntax.Stmt {
 		}
 	}
 	return []*syntax.Stmt{stmt}
+}
+
+// IsCondition reports whether the left side of `&&` asks a question, so that its failure is an answer.
+func IsCondition(list *syntax.BinaryCmd) bool { return isProbe(list.X) || isBranch(list.Y) }
+
+// IsOwnCall reports whether a command is one that the rewriter has inserted. Those pass a failure on, and handle none.
+func IsOwnCall(call *syntax.CallExpr) bool {
+	return len(call.Args) > 0 && strings.HasPrefix(call.Args[0].Lit(), "_dk_")
 }
 
 // isProbe reports whether a statement ends in a test, or in a command whose errors the script discards.

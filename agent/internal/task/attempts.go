@@ -84,8 +84,9 @@ type Attempts struct {
 	OnEnd                func()
 
 	// ShellErrors reads the masked output.
-	ShellErrors *incidents.ShellErrors
-	refusals    incidents.Refusals
+	ShellErrors  *incidents.ShellErrors
+	refusals     incidents.Refusals
+	blockedExits blockedExits
 
 	hasSaved, isCommitting atomic.Bool
 	isInSetup              atomic.Bool
@@ -249,7 +250,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		notRun.MarkUnhandled(a.root.Input(), strings.Join(order.Command, "\n"))
 		missed, awaitsInputs := a.missedInputs(exitCode, told)
 		notRun = append(notRun, missed...)
-		causes := a.failureIncidents(exitCode, told)
+		causes := slices.Concat(a.crashes(exitCode, told), a.blockedExits.take(), a.failureIncidents(exitCode, told))
 		a.logIncidents(kills, leftovers)
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {

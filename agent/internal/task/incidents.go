@@ -34,6 +34,7 @@ func (a *Attempts) BeginCommand() {
 	a.killsBefore.Store(int64(a.container.MemoryKills()))
 	a.outputBeganAt.Store(a.log.size())
 	a.refusals.Take(time.Now())
+	a.blockedExits.take()
 	a.commandBeganAt.Store(time.Now().Add(-fileClockLag).UnixNano())
 }
 

@@ -67,7 +67,7 @@ func (a *Attempts) countBusyGPUs(attempt int) (count int) {
 	_, _ = frames.Join(io.LimitReader(streams, maxStatsBytes), &text, io.Discard)
 	_ = json.Unmarshal(text.Bytes(), &figures)
 	for _, gpu := range figures.GPUs {
-		if gpu.LoadPercent >= busyGPUPercent {
+		if gpu.LoadPercent >= busyGPUPercent || gpu.IsLoadUnknown { // With MIG, the driver tells no load.
 			count++
 		}
 	}

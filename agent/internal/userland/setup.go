@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"syscall"
 
-	"dekuper.io/agent/internal/userland/torchcheck"
+	"dekuper.io/agent/internal/userland/pyhooks"
 )
 
 // SetupScript is the variable that holds the task's `setup`.
@@ -18,9 +18,8 @@ const SetupScript = "DEKUPER_SETUP"
 // `done` is empty until the setup has succeeded. `then` runs between the two, for one command at a time. Setup returns only if the
 // command cannot start.
 func Setup(done, agent string, then func() error, command []string) (exitCode int, err error) {
-	// The setup may use a torch that it then replaces.
-	report := os.Getenv(torchcheck.Variable)
-	_ = os.Unsetenv(torchcheck.Variable)
+	// The setup may use a torch that it then replaces, and its build tools probe and try again.
+	restoreHooks := pyhooks.Suspend()
 	if err := setUp(os.Getenv(SetupScript), done, then); err != nil {
 		exitCode = NotStarted
 		if ended := (*exec.ExitError)(nil); errors.As(err, &ended) && ended.ExitCode() > 0 {
@@ -30,10 +29,8 @@ func Setup(done, agent string, then func() error, command []string) (exitCode in
 	}
 	TakeExports(done)
 	_ = os.Unsetenv(SetupScript)
-	if report != "" {
-		_ = os.Setenv(torchcheck.Variable, report)
-		torchcheck.Offer(agent) // The setup may have exported another PYTHONPATH.
-	}
+	restoreHooks()
+	pyhooks.Offer(agent) // The setup may have exported another PYTHONPATH.
 	return Start("0", command)
 }
 

@@ -347,11 +347,19 @@ export interface ClusterDriver {
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;
   /** @internal Returns where a worker's Python threads are. */
   stacks?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStacks>;
-  /** @internal Writes a notice and the stacks of some ranks into a worker's log. `hungAttempt` will get no time to end. */
+  /**
+   * @internal Writes a notice and the stacks of some ranks into a worker's log. `hungAttempt` will get no time to end.
+   * `exitSeconds` ends the programs whose main script has been over for that long, each with its own exit code.
+   */
   logStacks?(
     key: LeaseRef,
     rank: number,
-    order: { readonly notice?: string; readonly ranks: readonly number[]; readonly hungAttempt?: number },
+    order: {
+      readonly notice?: string;
+      readonly ranks: readonly number[];
+      readonly hungAttempt?: number;
+      readonly exitSeconds?: number;
+    },
     signal: AbortSignal,
   ): Promise<void>;
   /** @internal Deletes a lease's evicted pods, so that new pods take over their ranks. Their data is lost. */

@@ -13,5 +13,5 @@ class Samples(torch.utils.data.Dataset):
 
     def __getitem__(self, step):
         if HANG == "loader" and step == HANG_STEP:
-            time.sleep(86_400)  # loader
+            time.sleep(10**7)  # loader
         return step, torch.randn(4, 8)

@@ -51,6 +51,11 @@ const REQUEST_TIMEOUT_MS = 15_000;
 /** For how long after a restart or stop the consumer is told of its cause, and so are the other providers, which do the same. */
 const VERDICT_LIFETIME_SECONDS = 45;
 
+/** An agent counts whole looks, so a script may have ended this much later than it says. */
+const LOOK_SECONDS = 5;
+/** An agent needs some seconds to end a program that cannot exit, and then one more look to see that. */
+const EXIT_WAIT_SECONDS = 30;
+
 /** One attempt of a lease. Times are in Unix seconds. */
 interface WatchedAttempt {
   readonly attempt: number;
@@ -89,7 +94,8 @@ export class HangWatch {
           if (!signal.aborted) this.deps.log.warn({ lease: name, error: errorFields(error) }, "hang-unknown");
         })
         .finally(() => {
-          [watched.busy, watched.dueAt] = [undefined, this.now() + REVIEW_INTERVAL_SECONDS];
+          watched.busy = undefined;
+          watched.dueAt = Math.max(watched.dueAt, this.now() + REVIEW_INTERVAL_SECONDS);
         });
   }
 
@@ -126,7 +132,8 @@ export class HangWatch {
     if (record.key === undefined) return;
     watched.spec ??= await taskData.spec(record, record.key);
     const own = this.standstillOf(record);
-    const isSuspect = own && own.seconds >= MIN_HANG_SECONDS && (!own.isOpaque || own.step?.isOverdue);
+    const isSuspect =
+      own && own.seconds >= MIN_HANG_SECONDS && (!own.isOpaque || own.step?.isOverdue || own.exitSeconds);
     if (!isSuspect || watched.spec.isInteractive) {
       watched.alert = undefined;
       return;
@@ -144,6 +151,10 @@ export class HangWatch {
     if (hang === undefined || alert === undefined || !(isNew || hang.action)) return;
     log.info({ lease: leaseName(record), kind: hang.kind, action: hang.action }, "lease-hangs");
     await this.writeToLog(record, hang, isNew, withTimeout(signal));
+    if (hang.action === "exit") {
+      watched.dueAt = this.now() + EXIT_WAIT_SECONDS;
+      return;
+    }
     // The run may have been stopped, or have moved on, in the meantime.
     const current = journal.find(record);
     if (!hang.action || current?.attempt !== watched.attempt || !this.standstillOf(current)) return;
@@ -182,7 +193,9 @@ export class HangWatch {
       const order = {
         ranks,
         ...(at === 0 && { notice: hang.message }),
-        ...(hang.action && { hungAttempt: record.attempt }),
+        ...(hang.action === "exit"
+          ? { exitSeconds: hang.seconds - LOOK_SECONDS }
+          : hang.action && { hungAttempt: record.attempt }),
       };
       if (at === 0 || ranks.length > 0 || hang.action)
         await this.deps.driver.logStacks?.(record, rank, order, signal);
@@ -198,6 +211,7 @@ export class HangWatch {
       this.workersOf(record).map(({ standstill }) => standstill),
       {
         step: stepWaitOf(times, watchedSince, this.now()),
+        hasSteps: times.steps !== undefined,
         canRestart: canRestart(record, spec, times.steps?.last),
       },
     );

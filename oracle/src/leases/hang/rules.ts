@@ -1,6 +1,7 @@
 /**
  * Decides whether a run hangs. A run is called stuck, and ended, only if every rank at every provider has certainly been
- * waiting. Where a wait cannot be told from work, only its overdue step is reported.
+ * waiting. Where a wait cannot be told from work, only its overdue step is reported. A program that cannot exit is ended
+ * alone, and the run goes on to its true outcome.
  */
 
 import {
@@ -41,14 +42,14 @@ export interface Hang {
   readonly seconds: number;
   readonly message: string;
   readonly places: readonly Place[];
-  /** Set once it is due. */
-  readonly action?: "restart" | "stop" | undefined;
+  /** Set once it is due. `exit` ends only the programs whose main script is over. */
+  readonly action?: "restart" | "stop" | "exit" | undefined;
 }
 
 /** Returns the standstill of a lease's running workers, unless one of them makes progress. */
 export function standstillOf(
   workers: readonly (WorkerStandstill | undefined)[],
-  more: Pick<Standstill, "step" | "canRestart">,
+  more: Pick<Standstill, "step" | "hasSteps" | "canRestart">,
 ): Standstill | undefined {
   if (workers.length === 0 || !workers.every((worker) => worker !== undefined)) return undefined;
   return join(workers.map(({ ranks = [], ...times }) => ({ ...times, ...more, places: groupPlaces(ranks) })));
@@ -94,9 +95,16 @@ export function findHang({ limit, own, others, areRoles }: HangFacts): Hang | un
   const run = areRoles ? own : join([own, ...others.filter((other) => typeof other === "object")]);
   const { step, places, quietSeconds, isGpuBusy } = run;
   if (step !== undefined && step.silentSeconds < MIN_HANG_SECONDS) return undefined;
+  if (own.exitSeconds) return findBlockedExit(own, run, limit);
+  // Its provider ends a program that cannot exit, and the others may be waiting for just that.
+  if (isIdleServer(run) || run.exitSeconds) return undefined;
   const hasSeveralRanks = places.reduce((sum, { ranks }) => sum + ranks.length, 0) > 1;
   // A role may be waiting for another one, for as long as that works.
-  const othersIdleFor = Math.min(...others.map((other) => (typeof other === "object" ? other.seconds : 0)));
+  const othersIdleFor = Math.min(
+    ...others.map((other) =>
+      typeof other === "object" && !(areRoles && isIdleServer(other)) ? other.seconds : 0,
+    ),
+  );
   const blockedSeconds = Math.min(run.blockedSeconds, othersIdleFor);
   const patience = Math.max(MIN_HANG_SECONDS, run.isOpaque ? 0 : 2 * run.longestSeconds);
   const isQuiet = quietSeconds >= patience;
@@ -127,9 +135,28 @@ export function findHang({ limit, own, others, areRoles }: HangFacts): Hang | un
   };
 }
 
+/** A thread that waits for requests shows a server only while no training is under way, because W&B and fsspec keep one too. */
+const isIdleServer = ({ isServer, step }: Standstill): boolean => isServer === true && step === undefined;
+
+/** `run` is the standstill of all providers. A script may also return and leave its work to a thread that serves or logs steps. */
+function findBlockedExit(own: Standstill, run: Standstill, limit: number): Hang | undefined {
+  const seconds = Math.min(own.exitSeconds ?? 0, run.seconds, run.step?.silentSeconds ?? Infinity);
+  if (seconds < MIN_HANG_SECONDS || (own.isServer && !run.hasSteps)) return undefined;
+  const isDue = limit > 0 && seconds >= limit;
+  const outlook =
+    limit === 0
+      ? "It keeps running, because the task has `hang: report`."
+      : `${isDue ? "It is" : `After ${formatSeconds(limit)} like this, it is`} ended with the script's own exit code.`;
+  const lead = `The script has ended, but Python has not exited for ${formatSeconds(seconds)}.`;
+  const message = [lead, ...describePlaces(own.places), outlook].join(" ");
+  return { kind: "stuck", seconds, places: own.places, message, action: isDue ? "exit" : undefined };
+}
+
 function join(all: readonly Standstill[]): Standstill {
   const least = (of: (one: Standstill) => number): number => Math.min(...all.map(of));
   const steps = all.flatMap(({ step }) => step ?? []).sort((a, b) => a.silentSeconds - b.silentSeconds);
+  const exiting = all.filter(({ exitSeconds }) => exitSeconds);
+  const telling = exiting.length > 0 ? exiting : all;
   return {
     seconds: least(({ seconds }) => seconds),
     quietSeconds: least(({ quietSeconds }) => quietSeconds),
@@ -138,7 +165,10 @@ function join(all: readonly Standstill[]): Standstill {
     longestSeconds: least(({ longestSeconds }) => longestSeconds),
     isGpuBusy: all.some(({ isGpuBusy }) => isGpuBusy),
     isOpaque: all.some(({ isOpaque }) => isOpaque),
-    places: mostTelling(groupPlaces(all.flatMap(({ places }) => places)), MAX_PLACES),
+    isServer: telling.some(({ isServer }) => isServer),
+    exitSeconds: Math.max(0, ...exiting.map(({ exitSeconds = 0 }) => exitSeconds)),
+    places: mostTelling(groupPlaces(telling.flatMap(({ places }) => places)), MAX_PLACES),
+    hasSteps: all.some(({ hasSteps }) => hasSteps),
     step: steps[0],
     canRestart: all.every(({ canRestart }) => canRestart),
   };

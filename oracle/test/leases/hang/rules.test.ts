@@ -37,6 +37,15 @@ it("names the odd rank among those of all providers", () => {
 });
 
 const alone = { places: [at(LOAD, 0)] };
+/** One process that has been idle since its script returned, after its last step. */
+const exiting = (seconds: number, more: Partial<Standstill> = {}): Standstill =>
+  blocked(seconds, {
+    places: [at("train.py:7, in flush", 0)],
+    exitSeconds: seconds,
+    step: undefined,
+    hasSteps: true,
+    ...more,
+  });
 const cases: Record<string, [Standstill, Partial<HangFacts>, string | undefined]> = {
   "a wait of under a minute": [blocked(55), {}, undefined],
   "a wait that has reached the limit": [blocked(600), {}, "stuck restart"],
@@ -68,12 +77,60 @@ const cases: Record<string, [Standstill, Partial<HangFacts>, string | undefined]
   ],
   "a loop that polls for five minutes": [blocked(300, { quietSeconds: 0, blockedSeconds: 0 }), {}, undefined],
   "the same for ten": [blocked(600, { quietSeconds: 0, blockedSeconds: 0 }), {}, "step-overdue"],
+  "a training with W&B's thread": [blocked(600, { ...alone, isServer: true }), {}, "stuck restart"],
+  "such a thread at a provider whose ranks log nothing": [
+    blocked(600),
+    { others: [blocked(600, { isServer: true, step: undefined })] },
+    "stuck restart",
+  ],
+  "servers that log no steps": [blocked(900, { isServer: true, step: undefined }), {}, undefined],
+  "a role beside a server": [
+    blocked(900),
+    { others: [blocked(900, { isServer: true, step: undefined })], areRoles: true },
+    "step-overdue",
+  ],
+  "a long sleep, or a library's polls": [blocked(900, { ...alone, blockedSeconds: 0 }), {}, "step-overdue"],
+  "an exit that takes under a minute": [exiting(900, { exitSeconds: 55 }), {}, undefined],
+  "a blocked exit": [exiting(70), {}, "stuck"],
+  "a blocked exit at the limit": [exiting(600), {}, "stuck exit"],
+  "the same without any step, beside a busy GPU": [
+    exiting(600, { hasSteps: false, isGpuBusy: true }),
+    {},
+    "stuck exit",
+  ],
+  "the same if only a report is wanted": [exiting(9_000), { limit: 0 }, "stuck"],
+  "the same while another provider works": [exiting(600), { others: ["working"] }, undefined],
+  "ranks that wait for another provider's blocked exit": [
+    blocked(600),
+    { others: [exiting(600)] },
+    undefined,
+  ],
+  "a thread that logs slow steps after its script": [
+    exiting(900, { step: { silentSeconds: 90, isOverdue: false } }),
+    {},
+    "stuck",
+  ],
+  "a thread that serves after its script": [exiting(900, { isServer: true, hasSteps: false }), {}, undefined],
+  "such a thread after a training": [exiting(600, { isServer: true }), {}, "stuck exit"],
 };
 for (const [name, [own, more, wanted]] of Object.entries(cases))
   it(`finds ${wanted ?? "nothing"} in ${name}`, () => {
     const hang = find(own, more);
     assert.equal(hang && [hang.kind, hang.action ?? []].flat().join(" "), wanted);
   });
+
+it("says where a finished script waits, although the other workers wait elsewhere", () => {
+  const waiting = { seconds: 70, quietSeconds: 70, blockedSeconds: 70, longestSeconds: 0 };
+  const workers = [
+    { ...waiting, ranks: [{ rank: 0, place: REDUCE }] },
+    { ...waiting, exitSeconds: 65, ranks: [{ rank: 1, place: "train.py:7, in flush" }] },
+  ];
+  assert.equal(
+    find(standstillOf(workers, { canRestart: false }) ?? assert.fail())?.message,
+    "The script has ended, but Python has not exited for 1m 5s. Rank 1 is at train.py:7, in flush. " +
+      "After 10m like this, it is ended with the script's own exit code.",
+  );
+});
 
 it("sees no standstill while one worker makes progress", () => {
   const waiting = { seconds: 900, quietSeconds: 900, blockedSeconds: 900, longestSeconds: 0 };

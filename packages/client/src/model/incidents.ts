@@ -18,6 +18,7 @@ const MAX_LISTED = 8;
 /** Tells whether an incident proves that a command has not done all its work, whatever its exit code. */
 export const isUnfinishedWork = (incident: Incident): boolean =>
   incident.kind === "memory-kill" ||
+  incident.kind === "crash" ||
   (incident.kind === "not-run" && incident.isUnhandled === true) ||
   (incident.kind === "left-running" && incident.isWriting === true);
 
@@ -36,6 +37,10 @@ export function describeIncidents(
   const kills = incidents.filter((one) => one.kind === "memory-kill");
   if (kills.length > 0)
     sentences.push(`The task ran out of memory${where(kills)}, and the kernel killed ${processesIn(kills)}.`);
+
+  const ended = incidents.filter((one) => one.kind === "crash" || one.kind === "exit-blocked");
+  for (const same of [...Map.groupBy(ended, (one) => describeEnd(one, "")).values()].slice(0, MAX_LISTED))
+    if (same[0]) sentences.push(describeEnd(same[0], where(same)));
 
   const cut = incidents.filter((one) => one.kind === "save-killed");
   if (cut.length > 0)
@@ -62,6 +67,20 @@ export function describeIncidents(
     );
   }
   return sentences;
+}
+
+function describeEnd(incident: Extract<Incident, { kind: "crash" | "exit-blocked" }>, where: string): string {
+  const { command, exitCode, error, place, count } = incident;
+  const program = command === undefined ? "A program" : `\`${command}\``;
+  const cause = error ?? (exitCode && `exit code ${exitCode}`);
+  if (incident.kind === "exit-blocked") {
+    const outcome = cause ? `failed with ${cause}` : "finished";
+    return `${program} had ${outcome}${where}, but could not exit and was ended.${place ? ` It waited at ${place}.` : ""}`;
+  }
+  const { script, line } = incident;
+  const details = [count > 1 && ` ${count} times`, where, cause && ` with ${cause}`, place && ` at ${place}`];
+  const caller = script === undefined ? "the command" : line ? `line ${line} of ${script}` : script;
+  return `${program} failed${details.filter(Boolean).join("")}, and ${caller} ignored that.`;
 }
 
 function describeLine(

@@ -37,9 +37,8 @@ export function incompleteResultError({
       : incomplete(
           `it lacks ${list} (${describeSkippedFile(first)}).`,
           { files: lost.length },
-          first.reason === "other-worker"
-            ? "Let worker 0 write the volume, or write to /output. Name scratch files under `output.exclude`."
-            : "Write what you need to /output as plain files, and name the rest under `output.exclude`.",
+          LOSS_HINTS.get(first.reason) ??
+            "Write what you need to /output as plain files, and name the rest under `output.exclude`.",
         );
   }
   if (missing.length > 0)
@@ -58,8 +57,17 @@ export function incompleteResultError({
   );
 }
 
+const LOSS_HINTS = new Map([
+  [
+    "other-worker",
+    "Let worker 0 write the volume, or write to /output. Name scratch files under `output.exclude`.",
+  ],
+  ["search-cut", "Write what you need to /output, and unpack large datasets into /var/tmp."],
+]);
+
 const INCIDENT_HINTS: Readonly<Partial<Record<Incident["kind"], string>>> = {
   "memory-kill": "Give the task more memory, or start fewer processes.",
+  crash: "Fix that error, which the log shows. If the step may fail, end its line with `|| true`.",
   "not-run": "Fix that line, or end it with `|| true` if it is optional.",
   "left-running": "End the command with `wait`, or stop that process yourself.",
 };

@@ -11,7 +11,25 @@ const MAX_INCIDENTS = 32;
 const name = printable(128).optional();
 const times = count(2 ** 32);
 
+/** How the main script of a Python program has ended. */
+const programEnd = {
+  count: times,
+  /** The program and its script, but no other arguments. */
+  command: name,
+  /** Absent for 0, and after a fatal signal. */
+  exitCode: count(255).optional(),
+  /** The exception's type without its message, or the signal, such as `Segmentation fault`. */
+  error: name,
+};
+
 const incidentSchema = z.discriminatedUnion("kind", [
+  /**
+   * A Python program or an `srun` has failed, nothing in the shell script above it expected that, and the command has exited
+   * with 0. `script` and `line` have started it, and `place` is the exception's innermost line in the user's code.
+   */
+  z.object({ kind: z.literal("crash"), ...programEnd, script: name, line: times.optional(), place: name }),
+  /** A program whose main script was over was ended after the task's `hang`. It had been waiting at `place`. */
+  z.object({ kind: z.literal("exit-blocked"), ...programEnd, place: name }),
   /** Processes that outlived the command. `command` has the program and its script, but no other arguments. */
   z.object({
     kind: z.literal("left-running"),

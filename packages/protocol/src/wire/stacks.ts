@@ -34,7 +34,7 @@ export type ThreadStack = z.output<typeof threadStackSchema>;
 export const workerStacksSchema = z.object({ stacks: z.array(threadStackSchema).max(128) });
 export type WorkerStacks = z.output<typeof workerStacksSchema>;
 
-/** How long some workers have all been without progress. Each time is at most the one before it. */
+/** How long some workers have all been without progress. Each of the first three times is at most the one before it. */
 export const standstillTimesSchema = z.object({
   seconds: unixSeconds,
   /** The time without any sign of life, such as a loop that polls. */
@@ -47,6 +47,10 @@ export const standstillTimesSchema = z.object({
   isGpuBusy: z.boolean().optional(),
   /** True if the program that matters is no Python. */
   isOpaque: z.boolean().optional(),
+  /** True if a background thread may be waiting for requests. Some libraries keep such a thread in any training. */
+  isServer: z.boolean().optional(),
+  /** The time for which a process has been idle although its main script is over. The places are then those processes'. */
+  exitSeconds: unixSeconds.optional(),
 });
 
 /** What a provider tells the run's other providers while its workers make no progress. */
@@ -54,6 +58,8 @@ export const standstillSchema = standstillTimesSchema.extend({
   places: z.array(placeSchema).max(MAX_PLACES),
   /** Set while the log shows training that is not finished. */
   step: z.object({ silentSeconds: unixSeconds, isOverdue: z.boolean() }).optional(),
+  /** True if the log has shown any step, even if the training is finished. */
+  hasSteps: z.boolean().optional(),
   /** True if the provider has a snapshot from which the run may get further. */
   canRestart: z.boolean(),
 });
