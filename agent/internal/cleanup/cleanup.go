@@ -151,13 +151,19 @@ func (w walker) visit(path string, in mount) (isChanged bool, err error) {
 }
 
 func mountAt(path string, device uint64) mount {
+	return mount{device, WritableSince(path)}
+}
+
+// WritableSince returns when the upper layer of the overlay at a mount point was made, or zero for another file system.
+// Nothing has changed below a folder whose ctime is earlier.
+func WritableSince(path string) time.Time {
 	var system unix.Statfs_t
 	var top unix.Statx_t
 	if unix.Statfs(path, &system) != nil || system.Type != unix.OVERLAYFS_SUPER_MAGIC ||
 		unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &top) != nil || top.Mask&unix.STATX_BTIME == 0 {
-		return mount{device: device}
+		return time.Time{}
 	}
-	return mount{device, time.Unix(top.Btime.Sec, int64(top.Btime.Nsec))}
+	return time.Unix(top.Btime.Sec, int64(top.Btime.Nsec))
 }
 
 func isReadOnly(path string) bool {

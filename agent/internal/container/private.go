@@ -75,7 +75,7 @@ func (c *Container) FindUnsaved(search unsaved.Search) (findings []unsaved.Findi
 	for _, area := range c.Private {
 		search.Private = append(search.Private, area.Place)
 	}
-	err = c.roundTrip(Order{Question: queryUnsavedFiles, Search: search}, unsaved.TimeLimit+queryTimeout, &findings)
+	err = c.roundTrip(Order{Question: queryUnsavedFiles, Search: search}, unsaved.FinalTimeLimit+queryTimeout, &findings)
 	return findings, err
 }
 

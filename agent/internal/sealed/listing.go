@@ -33,7 +33,7 @@ const (
 	leftBehind   = "left-behind"
 	otherWorker  = "other-worker"
 	earlierPod   = "earlier-pod"
-	notSearched  = "not-searched"
+	searchCut    = "search-cut"
 )
 
 // madeByTools are folders that tools create and can create again.

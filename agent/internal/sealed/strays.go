@@ -31,7 +31,7 @@ const (
 	StrayIsNoResult   = leftBehind
 	StrayIsCrowded    = tooManyFiles
 	StrayIsInVolume   = otherWorker
-	StrayIsUnsearched = notSearched
+	StrayIsUnsearched = searchCut
 )
 
 // MaxStrayFiles limits the files of all groups.

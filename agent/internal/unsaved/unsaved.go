@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/userland/stats"
@@ -24,12 +25,12 @@ const (
 	// MinReportedBytes is the total size at which unsaved files are reported even where programs keep their own
 	// state: in the system's folders and in hidden ones. Elsewhere, every byte may be a result.
 	MinReportedBytes = 1 << 20
-	// TimeLimit bounds one search, because an image may hold a whole dataset.
-	TimeLimit = 20 * time.Second
+	// TimeLimit bounds one search, because a command may unpack a whole dataset. The search after the command's end
+	// then skips only the folders that it would merely name, and a result is incomplete if FinalTimeLimit cuts it off.
+	TimeLimit      = 20 * time.Second
+	FinalTimeLimit = 2 * time.Minute
 
-	// After these limits, a search enters only the folders that are changed or known. quickTimeLimit applies after a
-	// command that has written little, since its result waits for that, and snapshotTimeLimit while a commit may wait.
-	quickTimeLimit    = 2 * time.Second
+	// While a commit may wait, a search enters only the folders that are changed or known after this time.
 	snapshotTimeLimit = 200 * time.Millisecond
 
 	minReportedCacheBytes = 64 << 20
@@ -92,6 +93,13 @@ type finder struct {
 	startDir string
 	skipped  []string
 	deadline time.Time
+	// namingDeadline ends the search of the folders whose files would only be named.
+	namingDeadline time.Time
+	// writableSince is cleanup.WritableSince for the root, whose device is rootDevice.
+	writableSince time.Time
+	rootDevice    uint64
+	// packagedFiles has the answers of filesListedIn.
+	packagedFiles map[string]map[string]bool
 	// unchangedDeadline ends the search of the folders that are neither changed nor in isKnown.
 	unchangedDeadline time.Time
 	isKnown           map[string]bool
@@ -110,7 +118,14 @@ type finder struct {
 // written is how many bytes the command wrote, as measured by WrittenBytes. If the command has ended and
 // wrote less than MinReportedBytes, the search skips the system's folders and the caches, which are most of an image.
 func Find(root paths.Root, search Search, written int64) []Finding {
-	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit)}
+	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), namingDeadline: time.Now().Add(TimeLimit)}
+	if search.HasEnded {
+		f.deadline = time.Now().Add(FinalTimeLimit)
+	}
+	var top syscall.Stat_t
+	if root == "/" && syscall.Stat("/", &top) == nil {
+		f.writableSince, f.rootDevice = cleanup.WritableSince("/"), top.Dev
+	}
 	f.skipped = append(root.Mounts(), root.Input(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
@@ -128,15 +143,13 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 	f.isQuick, f.unchangedDeadline = search.HasEnded && written < MinReportedBytes && written != 0, f.deadline
 	if search.IsForSnapshot {
 		f.isQuick, f.unchangedDeadline = true, time.Now().Add(snapshotTimeLimit)
-	} else if f.isQuick {
-		f.unchangedDeadline = time.Now().Add(quickTimeLimit)
 	}
 	return f.find()
 }
 
 func (f *finder) find() (findings []Finding) {
 	root := f.root
-	f.findingsByGroup, f.isKnown = map[string]*Finding{}, map[string]bool{}
+	f.findingsByGroup, f.isKnown, f.packagedFiles = map[string]*Finding{}, map[string]bool{}, map[string]map[string]bool{}
 	for _, folder := range f.Known {
 		for ; !f.isKnown[folder]; folder = filepath.Dir(folder) {
 			f.isKnown[folder] = true
@@ -155,6 +168,7 @@ func (f *finder) find() (findings []Finding) {
 	if f.HasEnded && f.unsearched != "" {
 		findings = append(findings, Finding{Path: f.unsearched, Omitted: sealed.StrayIsUnsearched})
 	}
+	f.deadline = f.namingDeadline
 	f.walkSaved(root.Input(), root.Input()) // Last, because a dataset may use up the time.
 	for _, group := range slices.Sorted(maps.Keys(f.findingsByGroup)) {
 		if finding := f.findingsByGroup[group]; finding.Bytes >= finding.minBytes {
@@ -175,11 +189,12 @@ func (f *finder) find() (findings []Finding) {
 // walk adds up the new files below folder in the Finding whose key is group. That Finding is reported only if
 // its total reaches minBytes. Each top-level folder and each cache gets a separate Finding.
 func (f *finder) walk(folder, group string, minBytes int64) {
-	if f.isQuick && minBytes > 1 {
+	isLate := f.omitted == sealed.StrayIsNoResult && time.Now().After(f.namingDeadline) && !f.isAmongPrograms(folder)
+	if f.isQuick && minBytes > 1 || isLate {
 		return
 	}
 	for path, entry := range f.searchableEntries(folder) {
-		if finding := f.findingsByGroup[group]; f.IsForSnapshot && finding != nil && finding.Omitted == sealed.StrayIsCrowded {
+		if finding := f.findingsByGroup[group]; (f.IsForSnapshot || time.Now().After(f.namingDeadline)) && finding != nil && finding.Omitted == sealed.StrayIsCrowded {
 			return
 		}
 		isHidden := strings.HasPrefix(entry.Name(), ".")
@@ -223,7 +238,7 @@ func (f *finder) isSystemFolder(path string) bool {
 // saved. top is the working, home or temporary folder in which the walk began.
 func (f *finder) walkSaved(top, folder string) {
 	isWork := top == f.root.Input()
-	if f.isQuick && !isWork {
+	if !isWork && (f.isQuick || time.Now().After(f.namingDeadline)) {
 		return
 	}
 	for path, entry := range f.searchableEntries(folder) {
@@ -255,7 +270,9 @@ func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry]
 	}
 	var changed, unchanged []os.DirEntry
 	for _, entry := range all {
-		if entry.IsDir() && !f.isKnown[filepath.Join(folder, entry.Name())] && !f.isChanged(entry) {
+		if entry.IsDir() && f.isOnlyInImage(entry) {
+			continue
+		} else if entry.IsDir() && !f.isKnown[filepath.Join(folder, entry.Name())] && !f.isChanged(entry) {
 			unchanged = append(unchanged, entry)
 		} else {
 			changed = append(changed, entry)
@@ -279,6 +296,16 @@ func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry]
 	}
 }
 
+// isOnlyInImage reports whether nothing below a folder has been written, so that even a huge image takes no time.
+func (f *finder) isOnlyInImage(entry os.DirEntry) bool {
+	info, err := entry.Info()
+	if err != nil {
+		return false
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	return stat.Dev == f.rootDevice && time.Unix(stat.Ctim.Unix()).Before(f.writableSince)
+}
+
 func (f *finder) isChanged(entry os.DirEntry) bool {
 	info, err := entry.Info()
 	return err == nil && info.ModTime().After(f.Since)
@@ -295,13 +322,17 @@ func (f *finder) addIfNew(path string, entry os.DirEntry, group string, minBytes
 	if !isRewritten && !stats.IsCreatedSince(path, stat, f.Since) {
 		return
 	}
-	finding := f.findingsByGroup[group]
-	if finding == nil {
-		finding = &Finding{Path: path, Omitted: f.omitted, minBytes: minBytes}
-		f.findingsByGroup[group] = finding
+	if f.omitted != sealed.StrayIsNoResult || !f.addIfUnpackaged(path, info) {
+		f.add(path, info.Size(), group, &Finding{Path: path, Omitted: f.omitted, minBytes: minBytes})
 	}
-	finding.Bytes += info.Size()
-	if finding.Omitted == sealed.StrayIsInVolume && minBytes == 1 {
+}
+
+// add adds a file to a group's finding, which is first if the group has none yet.
+func (f *finder) add(path string, bytes int64, group string, first *Finding) {
+	finding := cmp.Or(f.findingsByGroup[group], first)
+	f.findingsByGroup[group] = finding
+	finding.Bytes += bytes
+	if finding.Omitted == sealed.StrayIsInVolume && first.minBytes == 1 {
 		if len(finding.Files) < sealed.MaxStrayFiles && !byproducts.MatchString(path[len(group):]) {
 			finding.Files = append(finding.Files, path)
 		}

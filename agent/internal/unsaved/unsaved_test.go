@@ -113,3 +113,31 @@ func TestLogsAndCachesInAVolumeAreNoWorkOfAnotherWorker(t *testing.T) {
 		t.Errorf("the keys are %v", keys)
 	}
 }
+
+func TestAModelAmongInstalledProgramsComesBackButNothingThatAnInstallerWrote(t *testing.T) {
+	const packages = "/opt/conda/lib/python3.12/site-packages"
+	root := rootWith(t, "/input/train.py /opt/conda/conda-meta/history /usr/share/app/out/config.json /usr/share/fonts/cache")
+	write := func(path, text string) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for file := range strings.FieldsSeq(`/usr/share/app/out/weights/part /usr/share/apt/data /usr/local/lib/libbuilt.so.1
+		/var/tmp/scratch /opt/conda/pkgs/download.conda ` + packages + "/kit/runs/model.pt " + packages + "/kit/vocabulary.bin") {
+		write(file, strings.Repeat("x", MinReportedBytes))
+	}
+	write(packages+"/kit-1.dist-info/RECORD", "kit/vocabulary.bin,sha256=x,1\nkit-1.dist-info/RECORD,,\n")
+	if err := os.Chtimes(root+"/usr/share/apt/data", time.Time{}, time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(root + "/input")
+	var found []string
+	for _, finding := range Find(paths.Root(root), Search{Since: time.Now().Add(-time.Hour), HasEnded: true}, 0) {
+		found = append(found, finding.Files...)
+	}
+	slices.Sort(found)
+	wanted := packages + "/kit/runs/model.pt /usr/share/app/out/config.json /usr/share/app/out/weights/part"
+	if got := strings.ReplaceAll(strings.Join(found, " "), root, ""); got != wanted {
+		t.Errorf("found %s", got)
+	}
+}

@@ -23,6 +23,7 @@ const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
   "other-worker": "a volume keeps only what the first worker writes",
   "earlier-pod": "an earlier pod wrote it, and its folder did not reach the new one",
   "not-searched": "there was no time to search it and later folders for new files",
+  "search-cut": "the search for new files ran out of time there",
 };
 
 /** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
@@ -63,7 +64,7 @@ export function lossTestFor(
       case "special":
       case "link-to-input":
       case "left-behind":
-      case "not-searched": // Nothing shows that the command wrote there.
+      case "not-searched": // Stored results have this after a search of two seconds, which any large image outlasted.
         return false;
       case "other-worker": // It may be the same download as the first worker's.
         return index.volumePaths?.unsaved?.[path]?.some(isVolumeGap) ?? false;

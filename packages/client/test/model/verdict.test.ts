@@ -28,6 +28,7 @@ describe("a command that has exited with 0", () => {
       ["/root/.cache/nanochat/model.pt", "no-room"],
       ["/root/samples", "too-many-files"],
       ["/results/part-1", "earlier-pod"],
+      ["/srv/runs", "search-cut"],
       ["model.pt", "from-a-newer-agent"],
     ] as const)
       assert.equal(exitCodeWithout(path, reason), 1, `${path} ${reason}`);
