@@ -64,9 +64,9 @@ func TestScratchIsSavedAndReachesTheOtherNodesAndAnUnusedFolderLeavesNoTrace(t *
 
 func TestFailedAndUnsupportedStepsAreIncidents(t *testing.T) {
 	first, _ := startJob(t, `exec 2>/dev/null
-		srun sh -c 'exit $SLURM_PROCID'; echo $?
-		srun -K sh -c '[ $SLURM_PROCID = 3 ] && exit 5; sleep 600'; echo $?
-		srun --multi-prog x; echo $?`)
+		srun sh -c 'exit $SLURM_PROCID' || echo $?
+		srun -K sh -c '[ $SLURM_PROCID = 3 ] && exit 5; sleep 600' || echo $?
+		srun --multi-prog x || echo $?`)
 	equal(t, "log", first.log(), "3\n5\n1\n")
 	equal(t, "incidents", first.incidents(), `[{"kind":"not-run","count":2,"reason":"failed","program":"srun"},`+
 		`{"kind":"not-run","count":1,"reason":"unsupported","program":"srun --multi-prog"}]`)

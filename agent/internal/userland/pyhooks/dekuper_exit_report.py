@@ -96,7 +96,7 @@ class ExitReport:
             else:
                 is_reported = self.send_outcome()
             self.system_exit = None  # Its traceback holds the script's frames, whose files Python must close.
-            try:  # noqa: SIM105
+            try:
                 if is_reported:
                     allow_interruption()
                 join_threads()
