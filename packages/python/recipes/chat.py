@@ -5,9 +5,11 @@ from progress import say
 say("Loading PyTorch and Transformers.")
 
 import contextlib
+import json
 import os
 import shutil
 import warnings
+from pathlib import Path
 
 import torch
 from base_model import BITS, load_base, without_adapter
@@ -24,6 +26,8 @@ SAMPLES, SAMPLE_TOKENS = (8, 200) if HAS_GPU else (3, 24)
 # Each token of an answer is scored, so few rows give a steady loss.
 MAX_VALIDATION_ROWS = 200
 PROBED_ROWS = 4
+# Sample answers quote the data, and the checkpoints are a part of the result. The home folder is private.
+FIRST_ANSWERS = Path.home() / "answers-before.json"
 # No later run could download a base model from the user's folder, so the result gets a copy of it.
 OWN_BASE = without_adapter(START) if START and not REVISION else None
 BASE = str(OWN_BASE or MODEL)
@@ -123,8 +127,17 @@ def evaluate() -> dict:
     return {"scores": scores, "losses": totals, "answers": answers}
 
 
+def evaluate_before() -> dict:
+    """Returns what may be saved with the checkpoints."""
+    result = evaluate()
+    answers = result.pop("answers")
+    if PROCESS.is_main_process:
+        FIRST_ANSWERS.write_text(json.dumps(answers))
+    return result
+
+
 rows_at_once = max(1, TOKENS_AT_ONCE // lengths["longest"])
-before = once("before", evaluate)
+before = once("before", evaluate_before)
 saves_memory = base.supports_gradient_checkpointing and (HAS_GPU or lengths["longest"] > TOKENS_AT_ONCE)
 best = BestWeights(model, set_aside(MAX_VALIDATION_ROWS), validate, does_start_compete=ADAPTER is not None)
 settings = {"activation_checkpointing": saves_memory, "ddp_find_unused_parameters": False}
@@ -133,7 +146,9 @@ after = evaluate()
 
 if OWN_BASE and PROCESS.is_main_process:
     shutil.copytree(OWN_BASE, OUTPUT / "model", dirs_exist_ok=True)
-answers = enumerate(zip(before["answers"], after["answers"]))
+# An older checkpoint has the first answers itself, and a run that got only the checkpoint has none.
+saved = json.loads(FIRST_ANSWERS.read_text()) if FIRST_ANSWERS.exists() else [""] * len(after["answers"])
+answers = enumerate(zip(before.get("answers", saved), after["answers"]))
 finish(
     "text-generation",
     [model, tokenizer],
