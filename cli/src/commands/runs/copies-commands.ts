@@ -3,9 +3,9 @@ import type { CommandDefinition } from "../../context/handler.ts";
 export const copiesCommands: readonly CommandDefinition[] = [
   {
     usage: "list",
-    about: "list the checkpoints, inputs and logs that this machine keeps, and until when",
+    about: "list the checkpoints, inputs and logs that this machine keeps",
     isDefault: true,
-    more: "A checkpoint stays for 7 days after a success, and otherwise for 30 days. It goes no sooner than 7 days after the command has said so. Result folders are never deleted.",
+    more: "Checkpoints stay until you clear them, and inputs and logs for 30 days. The final checkpoint of a success is in its result folder, which is never deleted.",
     load: async () => (await import("./copies.ts")).list,
   },
   {
