@@ -25,7 +25,7 @@ async function nextAfter(lines: string) {
 
 describe("next:", { concurrency: 2 }, () => {
   for (const [cause, lines] of Object.entries({
-    "a file that git ignores": `${RUN} -- sh -c 'cat "da"ta/rows'`,
+    "a file that git ignores": `${RUN} -- sh -c 'cat $(echo da)ta/rows'`,
     "a file of an earlier run": `${RUN} --name first -- sh -c 'echo cured > model.txt'; ${RUN} -- cat model.txt`,
     "a missing folder for the output": `${RUN} -- sh -c 'echo cured > out/a && cat out/a'`,
     "a script that is not executable": `echo 'echo cured' > tool; ${RUN} -- sh -c 'true && ./tool'`,

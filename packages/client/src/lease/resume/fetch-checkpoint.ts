@@ -40,9 +40,11 @@ export async function fetchCheckpoint(options: Options): Promise<FetchedCheckpoi
   const { key, run, sink, previous, onProgress } = options;
   const bundles = new Map<number, SiteBundle>();
   let older: FetchedCheckpoint["older"];
+  let isAtProvider = false;
   for (const site of run.leases.keys()) {
     const list = new SnapshotList(options, site);
     const found = await pickCheckpoint(list, previous === true);
+    isAtProvider ||= list.status !== undefined;
     if (found?.checkpoint === undefined) continue;
     const { checkpoint, read, takenAt, step } = found;
     bundles.set(site, { bundle: checkpoint, read });
@@ -51,6 +53,14 @@ export async function fetchCheckpoint(options: Options): Promise<FetchedCheckpoi
     else if ((list.status.checkpoint?.digest ?? checkpoint) !== checkpoint)
       older = { last: "deleted", takenAt, step };
   }
+  if (bundles.size === 0 && !isAtProvider && !previous)
+    throw new DekuperError(
+      "NOT_FOUND",
+      "The provider has deleted the run, and this machine finds no checkpoint of it.",
+      {
+        hint: "That of a success was delivered into its result folder, as `checkpoint/`. Look where you have moved it.",
+      },
+    );
   if (bundles.size === 0)
     throw new DekuperError(
       "NOT_FOUND",
