@@ -157,6 +157,17 @@ describe("jobs with `perGpu`", () => {
       ends,
       names.map((name) => (name === "fit-5" ? "failed" : "succeeded")),
     );
+    const [own, elsewhere] = await Promise.all(
+      [user, user.otherMachine()].map(async (machine) => {
+        const { trials } = await jsonHere<{ trials: (ShownRun & { name: string })[] }>(
+          machine,
+          "show",
+          "fit",
+        );
+        return trials.map(({ name, end, cost }) => `${name} ${end?.kind} ${cost}`).sort();
+      }),
+    );
+    assert.deepEqual(elsewhere, own);
     assert.equal((await ordersOf(consumer)).length, 3);
     for (const [at, name] of names.entries()) {
       assert.equal(user.read(`got/${name}/log`).replaceAll(/^dekuper: .*\n/gm, ""), `on ${gpus[0]} of 1\n`);

@@ -1,5 +1,4 @@
 import type { RunOverview } from "@dekuper/client";
-import { isUnattended } from "@dekuper/client/internal/runs";
 import { plural } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { withAllowancePrefix } from "./find-run.ts";
@@ -7,12 +6,9 @@ import { argumentsFor } from "./member-table.ts";
 
 const MAX_NAMED_RUNS = 3;
 
-/** Warns of the runs that wait for a provider and have no supervisor, as after a reboot. */
-export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): void {
-  const stranded = runs.filter(
-    (run) =>
-      isUnattended(run) && run.phase !== "stopping" && !run.leases.some(({ state }) => state === "running"),
-  );
+/** Warns of the runs that wait for a provider and have no supervisor, as after a reboot. `group` names them all. */
+export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[], group?: string): void {
+  const stranded = runs.filter(({ isStranded }) => isStranded);
   if (stranded.length === 0) return;
   const subject =
     stranded.length > MAX_NAMED_RUNS
@@ -22,6 +18,6 @@ export function printStrandedRuns(out: Terminal, runs: readonly RunOverview[]): 
   out.line();
   out.warningParagraph(`${subject} ${waits} without a supervisor, so nothing will start ${them}.`);
   out.paragraph(
-    `\`dekuper attach ${argumentsFor(stranded.toReversed()).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
+    `\`dekuper attach ${group ?? argumentsFor(stranded.toReversed()).join(" ")} --detach\` supervises ${them} while this machine is on. A run that is launched with --managed starts without this machine.`,
   );
 }

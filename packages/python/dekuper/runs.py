@@ -20,6 +20,8 @@ Words = Union[str, "Sequence[str]"]
 """One value or a list of values, for a command-line flag that can be repeated."""
 
 _MAX_LONG_POLL_SECONDS = 300
+_NEXT_START_SECONDS = 120
+"""How long to wait for another machine to start the next trial of its group. Nothing shows whether it still can."""
 
 
 class _Deadline:
@@ -130,8 +132,9 @@ class Run:
     def fetch(self, to: Path | None = None, *, check: bool = True) -> Json:
         """Waits for the run to end, then downloads and verifies its result.
 
-        The returned `outputPath` is the folder that contains the files. If the run has not succeeded, or its result
-        is incomplete, this downloads what there is and raises `DekuperError`, unless `check` is false.
+        The returned `outputPath` is the folder that contains the files. After a success, `checkpoint` has the `path` of
+        the final checkpoint. If the run has not succeeded, or its result is incomplete, this downloads what there is
+        and raises `DekuperError`, unless `check` is false.
         """
         self.wait(check=False)
         result = _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
@@ -194,9 +197,7 @@ class Run:
             if is_target_phase(status["phase"]):
                 return status
             if deadline.left() == 0:
-                message = f"{self.name} has not ended in time."
-                hint = "It continues. Wait again, or call stop."
-                raise DekuperError({"code": "TIMED_OUT", "message": message, "hint": hint, "retryable": True})
+                raise _timed_out(self.name)
             is_managed = "controller" in status and not status["controller"]["isGone"]
             # If the background process that supervises the run has died, start a new one.
             if status["supervisor"] is None and status["project"] is not None and not is_managed:
@@ -276,7 +277,11 @@ class Group:
     name: str
 
     def show(self, metric: str | None = None) -> Json:
-        """Returns the `trials`, best first, each with its `values`, `value` and `cost`, and the total `cost`."""
+        """Returns the `trials`, best first, each with its `values`, `value` and `cost`, and the total `cost`.
+
+        `isStranded` is true if trials wait without a supervisor, which `wait` starts again. A trial's `conditions` say
+        if its result cannot be stored. `notStarted` counts the trials that wait on another machine.
+        """
         return answer(["show", *_to_flags(metric=metric), "--", self.name])
 
     def runs(self) -> list[Run]:
@@ -287,15 +292,29 @@ class Group:
         """Waits until all trials have ended, and returns the same status as `show`.
 
         It then raises `DekuperError` if a trial has not succeeded or its result is missing, unless `check` is false.
-        After `timeout` seconds it raises `TIMED_OUT`, and the trials continue.
+        After `timeout` seconds it raises `TIMED_OUT`, and the trials continue. If another machine has submitted the
+        group, and starts none of its waiting trials for two minutes, those count as not succeeded.
         """
-        deadline = _Deadline(timeout)
-        # Trials start in their order, so waiting for the last few takes few commands, however many there are.
-        while pending := [trial for trial in self._states() if trial["phase"] not in ("ended", "warm")]:
-            last = _Trial(pending[-1]["id"], pending[-1]["name"], self.name)
-            last.wait(seconds_between_looks, check=False, timeout=deadline.left())
-        failures = []
-        for trial in self._states() if check else ():
+        deadline, next_start = _Deadline(timeout), _Deadline(_NEXT_START_SECONDS)
+        while True:
+            states = self._states()
+            # Trials start in their order, so waiting for the last few takes few commands, however many there are.
+            if pending := [trial for trial in states["trials"] if trial["phase"] not in ("ended", "warm")]:
+                last = _Trial(pending[-1]["id"], pending[-1]["name"], self.name)
+                last.wait(seconds_between_looks, check=False, timeout=deadline.left())
+                next_start = _Deadline(_NEXT_START_SECONDS)
+            elif not states["notStarted"]["count"] or states["notStarted"]["isStopped"] or not next_start.left():
+                break
+            elif not deadline.left():
+                raise _timed_out(self.name)
+            else:
+                time.sleep(min(deadline.left(), seconds_between_looks))
+        failures = _absent_failures(states) if check else []
+        spared = ""
+        for trial in states["trials"] if check else ():
+            if trial["end"] and trial["end"]["kind"] == "not-launched":
+                spared = f' The others: {trial["end"]["words"]} To launch them all anyway, add allow="failing-alike".'
+                continue
             if trial["isDelivered"] and trial["end"]:
                 failures += [] if trial["end"]["kind"] == "succeeded" else [trial["name"]]
                 continue
@@ -307,7 +326,7 @@ class Group:
                 failures.append(trial["name"])
         status = self.show()
         if failures:
-            raise _run_failed(self.name, _describe_failures(failures), status)
+            raise _run_failed(self.name, _describe_failures(failures) + spared, status)
         return status
 
     def extend(self, by: str) -> Json:
@@ -327,9 +346,10 @@ class Group:
 
         It then raises `DekuperError` if a trial has not succeeded or its result is incomplete, unless `check` is false.
         """
-        self.wait(check=False)
+        status = self.wait(check=False)
         fetched: Json = answer(["fetch", self.name, *_to_flags(to=to)])
         failures = [trial["name"] for trial in fetched["trials"] if _problem_of(trial)] + fetched["skipped"]
+        failures += _absent_failures(status)
         if check and failures:
             raise _run_failed(self.name, _describe_failures(failures), fetched)
         return fetched
@@ -343,9 +363,8 @@ class Group:
         """Deletes all trials, as `Run.delete` does."""
         return _delete([self.name], force)
 
-    def _states(self) -> list[Json]:
-        trials: list[Json] = answer(["show", "--", self.name], {"DEKUPER_POLLING": "1"})["trials"]
-        return trials
+    def _states(self) -> Json:
+        return answer(["show", "--", self.name], {"DEKUPER_POLLING": "1"})
 
 
 @dataclass(frozen=True)
@@ -362,6 +381,18 @@ def _delete(names: Sequence[str], force: bool) -> Json:
     deleted: Json = answer(["delete", "--", *names], confirms=force)
     _warn(f"{one['provider']} has not confirmed a deletion: {one['reason']}" for one in deleted["pending"])
     return deleted
+
+
+def _timed_out(name: str) -> DekuperError:
+    message, hint = f"{name} has not ended in time.", "It continues. Wait again, or call stop."
+    return DekuperError({"code": "TIMED_OUT", "message": message, "hint": hint, "retryable": True})
+
+
+def _absent_failures(group: Json) -> list[str]:
+    """Describes the trials that have not succeeded, and are not among a group's `trials`."""
+    deleted = sum(kind != "succeeded" for kind in group["deleted"]["ends"])
+    counts = {"not started": group["notStarted"]["count"], "deleted": deleted}
+    return [f"{count} {state}" for state, count in counts.items() if count]
 
 
 def _describe_failures(names: Sequence[str], most: int = 10) -> str:

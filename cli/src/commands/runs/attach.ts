@@ -2,6 +2,7 @@ import type { RunHandle } from "@dekuper/client";
 import { isGroup } from "@dekuper/client/internal/runs";
 import { goalOf } from "@dekuper/client/internal/tasks";
 import type { Handler } from "../../context/handler.ts";
+import { plural } from "../../output/format.ts";
 import { superviseInForeground } from "../../runs/background.ts";
 import { findRunsOrGroups, flattenGroups, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { unambiguousRunName } from "../../runs/find-run.ts";
@@ -40,8 +41,14 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
     return isOne ? detachAndReport(context, run) : detachTrials(context, runs, texts.join(" "), flags.metric);
   const name = async () =>
     isOne ? unambiguousRunName(await context.session(), await run.overview()) : texts.join(" ");
-  return superviseInForeground(context, { runs, name }, (onFollowing) => {
+  const result = await superviseInForeground(context, { runs, name }, (onFollowing) => {
     onFollowing();
     return isOne ? followToEnd(context, run, reporter) : followTrials(context, runs, flags.metric);
   });
+  const partial = found.filter(isGroup).filter(({ notStarted }) => notStarted.count > 0);
+  for (const group of partial)
+    context.out.warn(
+      `That is not all of ${groupName(group)}: another machine has submitted ${plural(group.notStarted.count, "more run")}, which had not started.`,
+    );
+  return partial.length > 0 ? { ...result, exitCode: result.exitCode || 1 } : result;
 };

@@ -1,15 +1,17 @@
 import type { RunOverview } from "@dekuper/client";
-import type { GroupSummary } from "@dekuper/client/internal/runs";
+import { type GroupSummary, mayStartMore } from "@dekuper/client/internal/runs";
 import { formatCount } from "@dekuper/client/internal/tasks";
 import type { Handler } from "../../context/handler.ts";
 import { formatMoney, formatSeconds } from "../../output/format.ts";
 import { printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import { printPendingDeletions, retryDeletions } from "../../runs/deletions.ts";
+import { findExpiringVolumes, printExpiringVolumes } from "../../runs/expiring-volumes.ts";
 import { projectColumnFor, shortRunId, withAllowancePrefix } from "../../runs/find-run.ts";
 import { argumentsFor, groupNameOrId } from "../../runs/member-table.ts";
 import { formatRunState, runJson, runSecondsOf } from "../../runs/run-view.ts";
 import { fetchCommandsFor, printUnfetched } from "../../runs/unfetched.ts";
+import { printUnstored, storageFaultOf } from "../../runs/unstored.ts";
 import { type ListFilter, runFilterOf } from "./list-filter.ts";
 
 /** How many runs the table has without `--all`, besides older ones that are active. */
@@ -19,16 +21,31 @@ const describeSize = ({ size, kind }: GroupSummary): string =>
   `${formatCount(size)} ${kind === "list" ? "job" : "trial"}${size === 1 ? "" : "s"}`;
 
 function formatGroupState(out: Terminal, group: GroupSummary): string {
-  const { isActive, size, waiting, running, succeeded, failed, stopped } = group;
-  if (succeeded === size) return out.paint("green", "succeeded");
+  const {
+    isActive,
+    isStranded,
+    size,
+    waiting,
+    running,
+    succeeded,
+    failed,
+    stopped,
+    ended,
+    notStarted,
+    unstored,
+  } = group;
+  if (succeeded === size && notStarted.count + unstored === 0) return out.paint("green", "succeeded");
   const counted = (count: number, state: string): string =>
     count > 0 ? `${formatCount(count)} ${state}` : "";
+  const stage = isStranded ? "stranded" : isActive && (running > 0 ? "running" : "waiting");
   const parts = [
-    isActive && (running > 0 ? out.paint("cyan", "running") : out.paint("yellow", "waiting")),
+    stage && out.paint(stage === "running" ? "cyan" : "yellow", stage),
     counted(succeeded, "succeeded"),
     failed > 0 && out.paint("red", counted(failed, "failed")),
-    !isActive && counted(stopped, "stopped"),
-    !isActive && counted(running + waiting, "ended"),
+    unstored > 0 && out.paint("red", counted(unstored, "not stored")),
+    !isActive && counted(stopped + (notStarted.isStopped ? notStarted.count : 0), "stopped"),
+    !isActive && counted(running + waiting + ended, "ended"),
+    !isActive && mayStartMore(notStarted) && out.paint("yellow", counted(notStarted.count, "not started")),
   ];
   return parts.filter(Boolean).join(", ");
 }
@@ -54,9 +71,10 @@ export const list: Handler<ListFilter & { all?: boolean }> = async (
   };
   // JSON has `isDelivered`, so it needs the providers only for a result that may have come late.
   const asked = context.out.json ? found.filter(({ end }) => end?.kind === "silent") : found;
-  const [unfetched, undeleted] = await Promise.all([
+  const [unfetched, undeleted, volumes] = await Promise.all([
     dekuper.findUnfetched(asked, context.signal),
     retryDeletions(context),
+    context.out.json ? [] : findExpiringVolumes(context),
   ]);
   const unfetchedById = new Map(unfetched.map((one) => [one.run.id, one]));
   // One run stands for each sweep or list.
@@ -81,6 +99,7 @@ export const list: Handler<ListFilter & { all?: boolean }> = async (
       if (first === undefined) {
         out.line(isWanted ? "No run matches." : "No runs yet.");
         printPendingDeletions(out, undeleted);
+        printExpiringVolumes(out, volumes);
         return out.next(isWanted ? "dekuper list" : "dekuper run --help");
       }
       const leftOf = ({ warmUntil, timeLimitAt: end = warmUntil }: (typeof runs)[number]): string =>
@@ -122,14 +141,19 @@ export const list: Handler<ListFilter & { all?: boolean }> = async (
         out.paragraph(
           `Older runs that have ended are not shown. ${out.typed(isWanted ? "--all" : "dekuper list --all")} has them.`,
         );
-      const unattended = found.filter(
-        ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
-      );
+      const unattended = found.filter(({ isStranded }) => isStranded);
       const troubled = found.filter(({ isActive, conditions }) => isActive && conditions.length > 0);
       if (troubled.length > 0)
         out.warningParagraph(`\nNeeds your attention: ${argumentsFor(troubled).join(" ")}`);
       printPendingDeletions(out, undeleted);
+      const unstored = runs.map((run) => groupOf(run)?.unstored ?? Number(storageFaultOf(run) !== undefined));
+      printUnstored(
+        out,
+        found,
+        unstored.reduce((sum, count) => sum + count, 0),
+      );
       printUnfetched(out, unfetched);
+      printExpiringVolumes(out, volumes);
       const fetch = fetchCommandsFor(unfetched);
       if (unattended.length === 0)
         return out.next(
@@ -144,7 +168,9 @@ export const list: Handler<ListFilter & { all?: boolean }> = async (
         ),
       ].join(" ");
       out.line();
-      out.warningParagraph(`Nobody looks for a provider for ${names}.`);
+      out.warningParagraph(
+        `Nobody looks for a provider for ${names}. Without a supervisor, nothing will start.`,
+      );
       out.next(`dekuper attach ${names} --detach`, ...fetch);
     },
   };

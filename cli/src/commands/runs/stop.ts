@@ -3,8 +3,13 @@ import { stopRun } from "@dekuper/client";
 import {
   activeNamesakesOf,
   describeIncidents,
+  endKindOf,
+  endRuleOf,
+  groupOf,
+  isGroup,
   type LocalRun,
   mayCostMore,
+  mayStartMore,
 } from "@dekuper/client/internal/runs";
 import { DekuperError, endedBecause, isDekuperError, LEAD_SEAT } from "@dekuper/protocol";
 import type { CommandContext } from "../../context/context.ts";
@@ -12,11 +17,11 @@ import type { CommandResult, Handler } from "../../context/handler.ts";
 import { type Session, sessionForConsumer } from "../../context/session.ts";
 import { formatMoney, plural } from "../../output/format.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../../runs/background.ts";
-import { findRunsOrGroups, flattenGroups, runsOfGroup } from "../../runs/find-group.ts";
+import { findRunsOrGroups, groupName } from "../../runs/find-group.ts";
 import {
   describeActiveRun,
   findRun,
-  remarkOnOtherProject,
+  requireOwnProject,
   runNameOrId,
   shortRunId,
   unambiguousRunName,
@@ -37,12 +42,8 @@ interface Flags {
 export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
-  const { allowances } = (await context.dekuper()).account.controllers;
-  const {
-    session,
-    runs: found,
-    early,
-  } = await allowances
+  const dekuper = await context.dekuper();
+  const targets = await dekuper.account.controllers.allowances
     .deferringRefunds(() => findRunsToStop(context, texts, flags))
     .catch(async (error: unknown) => {
       // If the chain is unreachable, still try to stop the runs that this machine knows.
@@ -52,6 +53,33 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       await stopAll(context, await runHandlesOf(context, known), { now, patienceMs: 0 });
       throw error;
     });
+  const { groups, runs } = targets;
+  const stopFound = (members: readonly RunOverview[]): Promise<CommandResult> => {
+    // Of a group, it reports the active runs, or else all, to say how they have ended.
+    const reported = [...Map.groupBy(members, ({ sweep }) => sweep).values()].flatMap((own) =>
+      all || own.some(mayCostMore) ? own.filter(mayCostMore) : own,
+    );
+    const found = [...new Map([...runs, ...reported].map((run) => [run.id, run])).values()];
+    return stopAndReport(context, { ...targets, runs: found }, texts, flags);
+  };
+  return dekuper.stopGroupsWith(groups, stopFound, context.signal);
+};
+
+interface Targets {
+  readonly session: Session;
+  readonly runs: readonly RunOverview[];
+  readonly groups: readonly RunGroup[];
+  /** The id of a run whose billing is stopped already. */
+  readonly early?: string;
+}
+
+async function stopAndReport(
+  context: CommandContext,
+  { session, runs: found, groups, early }: Targets,
+  texts: readonly string[],
+  { now = false, all = false }: Flags,
+): Promise<CommandResult> {
+  const flagged = groups.filter(({ notStarted }) => mayStartMore(notStarted));
   const isOver = (run: RunOverview) =>
     run.id !== early && !mayCostMore(run) && run.state !== "stopped" && run.state !== "running";
   const stopping = found.filter((run) => !isOver(run) && run.id !== early);
@@ -70,8 +98,11 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const listed = await session.dekuper.account.listAll({
     texts: [...runs.map(({ local, taskId }) => local?.id ?? taskId), ...runs.slice(0, 1).map(runNameOrId)],
   });
-  const after = runs.map(
-    (run) => listed.find(({ id, local }) => id === run.id || (local && local.id === run.local?.id)) ?? run,
+  const after = await Promise.all(
+    runs.map((run) => {
+      const latest = listed.find(({ id, local }) => id === run.id || (local && local.id === run.local?.id));
+      return now || isOver(run) ? (latest ?? run) : withReportedEnd(context, latest ?? run);
+    }),
   );
   context.progress.clear();
   const rotations = await Promise.all(after.map((run) => session.dekuper.read(run).rotationWarnings()));
@@ -96,11 +127,12 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       ].map(stoppedRunJson),
     },
     print: (out) => {
-      if (runs.length === 0) out.line(describeNothingToStop(listed));
+      if (runs.length + flagged.length === 0) out.line(describeNothingToStop(listed));
       for (const [at, run] of runs.entries())
         out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
       if (cancelled.size > 0)
         out.line(`Cancelled ${plural(cancelled.size, "more run")}, which had cost nothing.`);
+      for (const group of flagged) out.line(`The waiting runs of ${groupName(group)} will not start.`);
       const total = after.reduce((sum, { cost }) => sum + cost, 0n);
       if (after.length > 1 && total > 0n) out.line(`Total: ${formatMoney(total, session.token)}`);
       if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
@@ -108,7 +140,19 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       out.next("dekuper list");
     },
   };
-};
+}
+
+/** Only the provider knows that a run without a supervisor had ended before the stop. */
+async function withReportedEnd(context: CommandContext, run: RunOverview): Promise<RunOverview> {
+  if (run.end?.outcome !== undefined || run.leases.length === 0) return run;
+  const reader = (await context.dekuper()).read(run, AbortSignal.timeout(STATUS_TIMEOUT_MS));
+  const { status } = await reader.details();
+  const outcome = status?.result?.statement.outcome;
+  if (outcome === undefined || outcome === "Stopped" || outcome === "CutOff") return run;
+  const kind = endKindOf(status);
+  const { isFailure, label } = endRuleOf(kind);
+  return { ...run, end: { kind, isFailure, label, outcome, words: "", at: run.end?.at ?? 0 } };
+}
 
 /** Warns if a run has ended in the middle of a save. Returns 1 if it had to be killed there, and otherwise 0. */
 async function reportLostSave(context: CommandContext, run: RunOverview): Promise<number> {
@@ -131,12 +175,21 @@ const describeNothingToStop = (listed: readonly RunOverview[]): string =>
 
 function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boolean): string {
   const cost = run.cost > 0n ? ` It cost ${formatMoney(run.cost, token)}.` : "";
-  return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
+  return `${runNameOrId(run)} ${describeOutcome(run, wasOver)}.${cost}`;
+}
+
+/** A run can end by itself while it is billed, or just before the stop reaches it. */
+function describeOutcome({ end }: RunOverview, wasOver: boolean): string {
+  if (end?.kind === "succeeded") return "has succeeded already";
+  const isOwnEnd = end?.outcome !== undefined && end.ended === undefined && end.isFailure;
+  return wasOver || isOwnEnd ? "has ended already" : "is stopped";
 }
 
 function describeRestOfGroup(member: RunOverview): string {
   const name = groupNameOrId(member);
-  return member.local?.trial?.replica?.seat === LEAD_SEAT
+  const { replica } = member.local?.trial ?? {};
+  if (replica === undefined) return `That does not stop the rest of ${name}. \`dekuper stop ${name}\` does.`;
+  return replica.seat === LEAD_SEAT
     ? `It was the lead, so the other members of ${name} end too.`
     : `The other members continue without it. \`dekuper stop ${name}\` stops them.`;
 }
@@ -165,7 +218,8 @@ async function reportStoppedRun(
     json: stoppedRunJson(run),
     print: (out) => {
       out.paragraph(describeStoppedRun(session, run, wasOver));
-      if (!wasOver && run.local?.trial?.replica) out.paragraph(describeRestOfGroup(run));
+      if (!wasOver && (run.local?.trial?.replica || (run.local?.trial && !run.local.isOwn)))
+        out.paragraph(describeRestOfGroup(run));
       if (others.length > 0) out.warningParagraph("Still running under this name:");
       for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(
@@ -189,7 +243,11 @@ async function resumeStepsOf(context: CommandContext, run: RunOverview): Promise
  * Finds the runs to stop. If the search would be slow, `--now` first stops the billing of a locally known run, whose id is
  * returned as `early`.
  */
-async function findRunsToStop(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
+async function findRunsToStop(
+  context: CommandContext,
+  texts: readonly string[],
+  { now, all }: Flags,
+): Promise<Targets> {
   const session = await context.session();
   // With the 0.1.0 contracts, finding a run means scanning event logs, which can take a long time.
   const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
@@ -203,14 +261,21 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
     });
     context.out.note(`The billing of ${known.name} is stopped.`);
     const run = await findRun(session, known.id);
-    return { session, runs: [run], early: run.id };
+    return { session, runs: [run], groups: [], early: run.id };
   }
-  if (texts.length > 0)
-    return { session, runs: flattenGroups(await findRunsOrGroups(session, texts), runsToStop) };
+  if (texts.length > 0) {
+    const found = await findRunsOrGroups(session, texts);
+    return {
+      session,
+      runs: found.flatMap((one) => (isGroup(one) ? [] : one)),
+      groups: found.filter(isGroup),
+    };
+  }
   const listed = await session.dekuper.account.listAll({});
   const runs = listed.filter((run) => run.allowance === undefined && (all ? mayCostMore(run) : run.isActive));
-  if (!all && runs.length === 1) remarkOnOtherProject(session, runs[0] as RunOverview);
-  if (all || runs.length === 1) return { session, runs };
+  if (!all && runs.length === 1) requireOwnProject(session, runs[0] as RunOverview);
+  if (all) return { session, runs, groups: await findUnfinishedGroups(session) };
+  if (runs.length === 1) return { session, runs, groups: [] };
   if (runs.length === 0)
     throw new DekuperError("USAGE", describeNothingToStop(listed), {
       hint: "`dekuper list` shows your runs.",
@@ -219,10 +284,19 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
   throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
 }
 
-/** Returns a group's active runs, or else all, so that the report says how they have ended. */
-function runsToStop(group: RunGroup): RunOverview[] {
-  const runs = runsOfGroup(group);
-  return runs.some(mayCostMore) ? runs.filter(mayCostMore) : runs;
+/** Returns the account's own groups that have waiting members, on any machine. */
+async function findUnfinishedGroups({ dekuper }: Session): Promise<RunGroup[]> {
+  const unfinished = (await dekuper.listGroups()).filter(
+    (one) => one.waiting > 0 || mayStartMore(one.notStarted),
+  );
+  if (unfinished.length === 0) return [];
+  const listed = await dekuper.account.listAll({ texts: unfinished.map(({ name }) => name) });
+  return unfinished.flatMap(({ id, name }) => {
+    const runs = listed.filter(
+      ({ local, allowance }) => local?.trial?.sweepId === id && allowance === undefined,
+    );
+    return runs.length === 0 ? [] : groupOf(name, runs);
+  });
 }
 
 /** Returns the runs that the arguments identify without the chain. */

@@ -1,12 +1,15 @@
 import type { RunGroup, RunOverview } from "@dekuper/client";
+import { absentStatesOf, describeNotStarted, mayStartMore } from "@dekuper/client/internal/runs";
 import { describePhase } from "@dekuper/client/internal/states";
 import {
   describeResult,
+  describeTally,
   isJobList,
   outlinesOf,
   parseTrialCode,
   rankTrials,
   readGoal,
+  tallyOf,
   trialStateOf,
   trialsCsv,
 } from "@dekuper/client/internal/tasks";
@@ -16,6 +19,8 @@ import { formatMoney } from "../../output/format.ts";
 import { type GroupHandler, groupName, runsOfGroup } from "../../runs/find-group.ts";
 import { describeActiveRun, unambiguousRunName } from "../../runs/find-run.ts";
 import { printConditions, runJson } from "../../runs/run-view.ts";
+import { printStrandedRuns } from "../../runs/unattended.ts";
+import { printUnstored, storageFaultOf } from "../../runs/unstored.ts";
 import { rememberOutputFiles } from "../../task/own-files.ts";
 import { explainFailedTrial } from "./sweep-remedy.ts";
 import { printRanking, printTotal, printWinner, rankingJson, type TrialRow } from "./sweep-table.ts";
@@ -26,6 +31,12 @@ const MAX_READ_AT_ONCE = 4;
 const MAX_DESCRIBED_RUNS = 3;
 
 type ShownTrial = TrialRow & { readonly run: RunOverview };
+
+/** A run that has outlived its supervisor has an end that only its provider knows. */
+async function unrecordedEndOf(context: CommandContext, run: RunOverview): Promise<TrialRow["endKind"]> {
+  if (run.phase !== "ended" || run.state !== "completed" || context.env.DEKUPER_POLLING) return undefined;
+  return (await (await context.dekuper()).read(run, context.signal).details()).endKind;
+}
 
 /** `wanted` names the metrics to read besides the losses. Without it, none is read. */
 async function readTrials(
@@ -41,7 +52,8 @@ async function readTrials(
   );
   const trials: ShownTrial[] = [];
   await inParallel(members.entries(), MAX_READ_AT_ONCE, async ([at, { run, values, cost }]) => {
-    const { name, phase, queue, leases, local, end: { kind: endKind } = {} } = run;
+    const { name, phase, queue, leases, local } = run;
+    const endKind = run.end?.kind ?? (await unrecordedEndOf(context, run));
     const isDelivered = local?.download === "done";
     // A silent provider must not hide the other trials.
     const figures =
@@ -55,7 +67,19 @@ async function readTrials(
     const place = queue && state === "waiting" ? ` (#${queue.position})` : "";
     const result = state === "running" ? describePhase(phase) : describeResult(state, endKind) + place;
     const code = parseTrialCode(local?.trial?.code).version;
-    trials[at] = { run, name, values, cost, code, figures, endKind, state, result, folder: local?.folder };
+    const shown = storageFaultOf(run) ? `${result}, not stored` : result;
+    trials[at] = {
+      run,
+      name,
+      values,
+      cost,
+      code,
+      figures,
+      endKind,
+      state,
+      result: shown,
+      folder: local?.folder,
+    };
   });
   return trials;
 }
@@ -81,7 +105,11 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
     csv &&
     rankTrials(await readTrials(context, group, wanted, true), goals[0] ?? (ranking.metric || undefined));
   const { best } = ranking;
-  const unfinished = trials.find(({ endKind }) => endKind !== undefined && endKind !== "succeeded");
+  const { notStarted, deleted } = group;
+  const mayGoOn = group.isActive || mayStartMore(notStarted);
+  const unfinished = trials.find(
+    ({ endKind }) => endKind !== undefined && endKind !== "succeeded" && endKind !== "not-launched",
+  );
   // Advice is optional, and must not hide the table.
   const failure =
     unfinished && !group.isActive && !csv
@@ -89,6 +117,7 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
           context,
           unfinished.run,
           trials.some(({ state }) => state === "succeeded"),
+          trials.map(({ run }) => run),
         ).catch(() => undefined)
       : undefined;
   const name = groupName(group);
@@ -98,6 +127,9 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
     json: {
       name: group.name,
       isActive: group.isActive,
+      isStranded: group.isStranded,
+      notStarted: { count: notStarted.count, isStopped: notStarted.isStopped },
+      deleted,
       cost: group.cost,
       ...rankingJson(ranking, ({ run, folder = null }) => ({ ...runJson(run), folder })),
       outdated: group.outdated.map(runJson),
@@ -107,14 +139,27 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
     print: (out) => {
       if (exported) return void out.streams.stdout.write(trialsCsv(exported, token));
       printRanking(out, ranking, name, token);
-      const dropped = trials.reduce((rest, { cost }) => rest - cost, group.cost);
+      const dropped = trials.reduce((rest, { cost }) => rest - cost, group.cost - deleted.cost);
       const share =
         dropped > 0n ? `, with ${formatMoney(dropped, token)} for lines that you have edited or removed` : "";
-      printTotal(out, trials, `${formatMoney(group.cost, token)}${group.isActive ? " so far" : ""}${share}`);
+      printTotal(out, trials, `${formatMoney(group.cost, token)}${mayGoOn ? " so far" : ""}${share}`);
+      if (deleted.ends.length > 0) {
+        const tally = describeTally(
+          tallyOf(absentStatesOf({ deleted, notStarted: { count: 0, isStopped: false } })),
+        );
+        out.paragraph(`Deleted, with ${formatMoney(deleted.cost, token)} of that total: ${tally}.`);
+      }
+      const missing = describeNotStarted(notStarted, group.kind === "list" ? "job" : "trial");
+      if (missing !== undefined) out.warningParagraph(missing);
       const folder = best?.run.local?.download === "done" ? best.folder : undefined;
-      if (trials.length > 1) printWinner(out, ranking, folder, group.isActive);
+      if (trials.length > 1) printWinner(out, ranking, folder, mayGoOn);
       const troubled = runsOfGroup(group).filter(({ isActive, conditions }) => isActive && conditions[0]);
       for (const run of troubled.slice(0, MAX_DESCRIBED_RUNS)) printConditions(out, run, run.name);
+      printUnstored(
+        out,
+        runsOfGroup(group).filter(({ isActive }) => !isActive),
+      );
+      printStrandedRuns(out, runsOfGroup(group), name);
       const { outdated } = group;
       if (outdated.length > 0) out.warningParagraph("\nStill running with earlier code or data:");
       for (const run of outdated.slice(0, MAX_DESCRIBED_RUNS)) out.paragraph(describeActiveRun(session, run));
@@ -124,8 +169,8 @@ export const showGroup: GroupHandler<{ metric?: string[]; csv?: boolean }> = asy
       const isOwed = trials.some(
         ({ run: { state, local } }) => state === "completed" && local?.download !== "done",
       );
-      const commands = group.isActive
-        ? [`dekuper attach ${name}`, `dekuper stop ${name}`]
+      const commands = mayGoOn
+        ? [...(notStarted.count > 0 ? [] : [`dekuper attach ${name}`]), `dekuper stop ${name}`]
         : [isOwed ? `dekuper attach ${name}` : `dekuper show ${bestName}`];
       out.next(...commands, ...(failure?.steps ?? []));
     },

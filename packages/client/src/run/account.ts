@@ -12,9 +12,9 @@ import { type AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { unixSecondsOf } from "../base/clock.ts";
 import type { FundingNeed } from "../chain/balance.ts";
 import { isOver, type RunSummary, readMinedOrders } from "../chain/runs.ts";
+import type { VolumeRuns } from "../data/volumes/project.ts";
 import { runName } from "../model/keys.ts";
 import type { OutcomeSource } from "../model/lease-outcome.ts";
-import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import { GroupRecords } from "./groups/group-records.ts";
 import { withUntouchedMembers } from "./groups/member-store.ts";
@@ -50,7 +50,7 @@ import { type RunSelection, selectRuns } from "./selection.ts";
 /** One key of an account, plus what a run's steps need to know about the account's other keys and runs. */
 export interface AccountSigner extends Signer {
   readonly otherKeys: readonly Signer[];
-  readonly runs: { all(): Promise<Run[]> };
+  readonly runs: VolumeRuns;
   /** @internal */
   readonly outcomes?: OutcomeSource | undefined;
   list(): Promise<RunOverview[]>;
@@ -162,7 +162,13 @@ export class Account {
     return {
       ...signer,
       otherKeys: this.signers.filter((one) => one !== signer),
-      runs: { all: async () => (await this.records()).flatMap(({ run }) => run ?? []) },
+      runs: {
+        all: async () => (await this.records()).flatMap(({ run }) => run ?? []),
+        deleted: async () =>
+          (
+            await this.recent((heads) => heads.filter(({ deletion, hasVolumes }) => deletion && hasVolumes))
+          ).flatMap(({ deletion }) => deletion?.volumeLease ?? []),
+      },
       list: async () => (await this.list()).filter(({ isListed }) => isListed),
       outcomes: () => readOutcomes(this.host, this.signers.map(addressOf)),
       signerOf: (other) => this.access(other),

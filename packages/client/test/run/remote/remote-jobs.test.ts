@@ -37,7 +37,7 @@ function anotherMachine(noteOf: (job: number) => RunNote = aNote) {
     node.asked++;
     if (node.isSilent) throw new DekuperError("PEER_UNREACHABLE", "The node does not answer.");
     if (channel === "jobs") return node;
-    const statement = { outcome: "Error", exitCode: 1, startedAt: start, endedAt: start + 9 };
+    const statement = { outcome: "NonZeroExit", exitCode: 1, startedAt: start, endedAt: start + 9 };
     if (channel === "status") return { phase: "over", attempt: 1, workers: [], result: { statement } };
     const { bytes } = await noteKeyOf(key, lease).seal(stringToBytes(JSON.stringify(noteOf(job))));
     return { note: base64.encode(bytes) };
