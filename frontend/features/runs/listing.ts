@@ -4,7 +4,13 @@
  */
 import type { RunOverview } from "@dekuper/client";
 import { mainMetricName } from "@dekuper/client/internal/progress";
-import { type GroupMember, groupOf } from "@dekuper/client/internal/runs";
+import {
+  absentStatesOf,
+  type GroupMember,
+  groupOf,
+  mayStartMore,
+  type NotStarted,
+} from "@dekuper/client/internal/runs";
 import {
   describeResult,
   describeTrial,
@@ -34,6 +40,8 @@ export interface RunListOptions {
   readonly order: SortOrder;
   /** The ids of the sweeps that are expanded to show their runs. */
   readonly opened: ReadonlySet<string>;
+  /** They still count towards their groups' totals and outcomes. */
+  readonly deleted: readonly RunOverview[];
 }
 
 export type SweepTrial = RankedTrial<GroupMember & ReportedTrial>;
@@ -48,7 +56,14 @@ export interface Sweep {
   /** The runs of `trials`, followed by their earlier attempts. */
   readonly runs: readonly RunOverview[];
   readonly cost: bigint;
+  /** Of all members, including those that are deleted or wait on another machine. */
   readonly tally: TrialTally;
+  readonly size: number;
+  readonly noun: "job" | "run";
+  readonly notStarted: NotStarted;
+  readonly deletedCount: number;
+  /** True while a member runs, or may still start. */
+  readonly canStop: boolean;
   /** Missing for a task with roles, and while the list is sorted by another metric. */
   readonly ranking?: Ranking<GroupMember & ReportedTrial> | undefined;
   readonly metric: string;
@@ -106,8 +121,10 @@ export function summarizeSweep(
   name: string,
   runs: readonly RunOverview[],
   entries: RunListEntries,
+  deleted: readonly RunOverview[] = [],
 ): Sweep {
-  const { members, cost } = groupOf(name, runs, (run) => trialOf(run, entries)?.values ?? {});
+  const group = groupOf(name, [...runs, ...deleted], (run) => trialOf(run, entries)?.values ?? {}, id);
+  const { members, cost } = group;
   // A line that was edited or removed is no part of its list.
   const isGone = ({ run: { local, isActive } }: GroupMember) =>
     local?.trial?.kind === "list" && local.trial.isDropped && !isActive;
@@ -120,7 +137,26 @@ export function summarizeSweep(
       const known = { name, state, result: describeResult(state, end?.kind), endKind: end?.kind };
       return { ...member, ...known, figures: last, code: parseTrialCode(local?.trial?.code).version };
     });
-  const shared = { id, name, cost, tally: tallyOf(trials.map(({ state }) => state)) };
+  const isKnown = runs.some(({ local }) => local?.trial !== undefined);
+  // Until the providers have listed its jobs, only the notes of the first ones show how large a group is.
+  const { launches = 0 } = (!isKnown && runs[0] && entries.get(idOf(runs[0]))?.note?.trial?.submission) || {};
+  const notStarted = isKnown
+    ? group.notStarted
+    : { count: Math.max(0, launches - trials.length), isStopped: false };
+  const states = [...trials.map(({ state }) => state), ...absentStatesOf({ ...group, notStarted })];
+  const tally = tallyOf(states);
+  const deletedCount = group.deleted.ends.length;
+  const shared = {
+    ...{ id, name, cost, tally, notStarted, deletedCount },
+    size: notStarted.submission
+      ? Math.max(trials.length + deletedCount, notStarted.submission.size)
+      : states.length,
+    noun: "run" as Sweep["noun"],
+    canStop:
+      isKnown &&
+      group.kind !== "roles" &&
+      (mayStartMore(notStarted) || Boolean(tally.running ?? tally.waiting)),
+  };
   const inOrder = (first: readonly GroupMember[]) => [...new Set([...first.map(({ run }) => run), ...runs])];
   const seatOf = ({ run }: GroupMember): number | undefined => trialOf(run, entries)?.replica?.seat;
   if (trials.some((trial) => seatOf(trial) !== undefined)) {
@@ -134,6 +170,7 @@ export function summarizeSweep(
   const { metric, ranked, best, isTied, means } = ranking;
   return {
     ...{ ...shared, ranking, metric, isTied },
+    noun: ranking.isRanked ? "run" : "job",
     hasRoles: false,
     trials: ranked,
     runs: inOrder(ranked),
@@ -150,7 +187,7 @@ export function summarizeSweep(
 export function runListRowsOf(
   runs: readonly RunOverview[],
   entries: RunListEntries,
-  { search, state, order, opened }: RunListOptions,
+  { search, state, order, opened, deleted }: RunListOptions,
 ): RunListRow[] {
   const [wanted, metric] = [search.trim().toLowerCase(), sortMetricOf(order)];
   const isShown = (run: RunOverview): boolean => {
@@ -179,11 +216,13 @@ export function runListRowsOf(
   );
   return sortByKey(groups, ({ key }) => key, order).flatMap(
     ({ id, all, shown, first, key }): RunListRow[] => {
-      const isAlone = trialOf(first, entries)?.replica
+      const trial = trialOf(first, entries);
+      if (trial === undefined) return [{ run: first }];
+      const sweep = summarizeSweep(id, trial.sweep, all, entries, deleted);
+      const isAlone = trial.replica
         ? all.filter(({ tasks }) => tasks.length > 0).length === 1
-        : all.length === 1;
+        : all.length === 1 && sweep.size === 1;
       if (isAlone) return [{ run: first }];
-      const sweep = summarizeSweep(id, trialOf(first, entries)?.sweep ?? first.name, all, entries);
       const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
       return [
         {

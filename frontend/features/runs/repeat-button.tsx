@@ -5,6 +5,7 @@ import Router from "next/router";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { withListItems } from "../draft/edit.ts";
 import { saveImportedDraft } from "../draft/kept-drafts.ts";
 import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -18,22 +19,28 @@ export function RepeatButton({ sweep: { runs, tally, hasRoles } }: { sweep: Swee
     undefined,
   );
   const { mutate, isPending, error, reset } = useMutation({
-    mutationFn: async () => {
+    mutationFn: async (launchesAll: boolean) => {
       const draft = access && newest?.local && (await draftOfRun(access, newest.local));
       if (draft === undefined)
         throw new DekuperError("INPUT_MISSING", "This browser has deleted its copy of the sweep.", {
           hint: "Add its files again under New run.",
         });
-      await saveImportedDraft({ ...draft, resume: undefined, onlyFailed: Boolean(tally.failed) });
+      const allowed = launchesAll ? withListItems(draft, "allow", ["failing-alike"]) : draft;
+      await saveImportedDraft({ ...allowed, resume: undefined, onlyFailed: Boolean(tally.failed) });
       await Router.push("/submit");
     },
   });
   if (hasRoles || newest === undefined || tally.running || tally.waiting) return null;
   return (
     <>
-      <Button size="small" busy={isPending} onClick={() => mutate()}>
+      <Button size="small" busy={isPending} onClick={() => mutate(false)}>
         {tally.failed ? "Fix" : "Repeat"}
       </Button>
+      {runs.some(({ end }) => end?.kind === "not-launched") && (
+        <Button size="small" busy={isPending} onClick={() => mutate(true)}>
+          Launch all
+        </Button>
+      )}
       <Dialog open={error !== null} title="The sweep cannot be opened" onClose={reset}>
         <ErrorNotice error={error} />
       </Dialog>

@@ -1,6 +1,7 @@
 import type { RunOverview } from "@dekuper/client";
 import { mainMetricName } from "@dekuper/client/internal/progress";
-import { describeTally, describeTrial, type TrialTally } from "@dekuper/client/internal/tasks";
+import { mayStartMore } from "@dekuper/client/internal/runs";
+import { describeTally, describeTrial } from "@dekuper/client/internal/tasks";
 import { formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
@@ -19,6 +20,7 @@ import type { RunListEntry } from "../watch/entries.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";
+import { GroupStopButton } from "./group-stop-button.tsx";
 import { comparedRunsOf, lastMetricValue, type Sweep } from "./listing.ts";
 import { RepeatButton } from "./repeat-button.tsx";
 import styles from "./runs.module.css";
@@ -70,9 +72,10 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
   const metric = row.metric ?? mainMetricName(last);
   const value = lastMetricValue(entry, metric ?? "");
   const [failing] = isLive ? run.conditions : [];
+  const trial = note?.trial ?? run.local?.trial;
   const about = [
     run.allowance,
-    note?.trial && !note.trial.replica ? describeTrial(note.trial.values) : formatTime(run.startedAt),
+    trial && !trial.replica ? describeTrial(trial.values) : formatTime(run.startedAt),
     note?.resumes && "resumed",
   ];
   return (
@@ -144,7 +147,9 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
   );
 }
 
-function sweepHeadline({ running, waiting, failed, stopped, ended }: TrialTally) {
+function sweepHeadline({ tally: { running, waiting, failed, stopped, ended }, notStarted }: Sweep) {
+  // Nothing shows whether the machine that has the waiting runs is still there.
+  if (!running && mayStartMore(notStarted)) return { title: "Unfinished", tone: "warning" } as const;
   if (running || waiting)
     return { title: describeTally(running ? { running } : { waiting: waiting ?? 0 }), tone: "info" } as const;
   if (failed) return { title: describeTally({ failed }), tone: "bad" } as const;
@@ -165,13 +170,10 @@ export function SweepRow({
   const { id, name, hasRoles, runs, trials, tally, ranking, cost, metric, value, best, isTied, diverged } =
     sweep;
   const end = hasRoles ? (entry?.end ?? runs[0]?.end) : undefined;
-  const { title, tone } = end && !tally.running ? endHeadline(end) : sweepHeadline(tally);
+  const { title, tone } = end && !tally.running ? endHeadline(end) : sweepHeadline(sweep);
   const isMixed = !hasRoles && Object.keys(tally).length > 1;
   const scoreName = ranking?.means.length ? "mean" : ranking?.rankedBy === "best" ? "best" : "";
-  const size =
-    ranking?.isRanked === false
-      ? `List of ${counted(trials.length, "job")}`
-      : `Sweep of ${counted(trials.length, "run")}`;
+  const size = `${sweep.noun === "job" ? "List" : "Sweep"} of ${counted(sweep.size, sweep.noun)}`;
   useOnRowSeen(
     `${describeTally(tally)} ${runs.length} ${runs.filter(({ isActive }) => isActive).length} ${reader !== undefined}`,
     () => reader?.want(runs, "values"),
@@ -215,6 +217,7 @@ export function SweepRow({
         <Button size="small" aria-expanded={isOpen} onClick={onToggle}>
           {isOpen ? "Hide runs" : "Show runs"}
         </Button>
+        <GroupStopButton sweep={sweep} />
         <RepeatButton sweep={sweep} />
       </div>
     </article>

@@ -73,7 +73,7 @@ function useDetailsLoader(): RunDetailsLoader | undefined {
 }
 
 function Runs() {
-  const { data, error, refetch } = useListedRuns();
+  const { data, deleted, error, refetch } = useListedRuns();
   const token = usePaymentToken();
   const { isReady } = useRouter();
   if (data === undefined || token === undefined || !isReady)
@@ -83,12 +83,18 @@ function Runs() {
       <KeyBackupReminder />
       <PendingDeletions />
       <PendingOrders runs={data} />
-      <RunList all={data} token={token} />
+      <RunList all={data} deleted={deleted} token={token} />
     </div>
   );
 }
 
-function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) {
+interface RunListProps {
+  readonly all: readonly RunOverview[];
+  readonly deleted: readonly RunOverview[];
+  readonly token: Token;
+}
+
+function RunList({ all, deleted, token }: RunListProps) {
   const [{ query }, now, entries, reader] = [useRouter(), useNow(), useEntries(), useDetailsLoader()];
   const [search, setSearch] = useState(`${query.search ?? ""}`);
   const [state, setState] = useState<keyof typeof STATE_FILTER_LABELS>("all");
@@ -97,8 +103,8 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set([query.sweep ?? []].flat()));
   const runs = useMemo(() => all.filter(({ tasks }) => tasks.length > 0), [all]);
   const rows = useMemo(
-    () => runListRowsOf(all, entries, { search, state, order, opened }),
-    [all, entries, search, state, order, opened],
+    () => runListRowsOf(all, entries, { search, state, order, opened, deleted }),
+    [all, entries, search, state, order, opened, deleted],
   );
   const metrics = useMemo(() => metricNamesOf(runs, entries), [runs, entries]);
   const compared = useMemo(() => runs.filter((run) => ticked.has(idOf(run))), [runs, ticked]);
@@ -152,7 +158,7 @@ function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) 
       <div>
         <div className={`stack ${styles.aboveList}`}>
           {typeof query.sweep === "string" && (
-            <SweepSummary id={query.sweep} {...{ all, entries, reader, token, now }} />
+            <SweepSummary id={query.sweep} {...{ all, deleted, entries, reader, token, now }} />
           )}
           <div className="row spread">
             <Choices label="Which runs" options={STATE_FILTER_LABELS} value={state} onChange={setState} />

@@ -1,4 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
+import { describeNotStarted, mayStartMore } from "@dekuper/client/internal/runs";
 import {
   describeTally,
   describeTrial,
@@ -12,6 +13,7 @@ import { useEffect, useMemo, useState } from "react";
 import { stringToBytes } from "viem";
 import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
+import { Notice } from "../../ui/notice.tsx";
 import { Section } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
@@ -22,12 +24,14 @@ import type { RunListEntries } from "../watch/entries.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { RunDetailsLoader } from "./entry-reader.ts";
+import { GroupStopButton } from "./group-stop-button.tsx";
 import { type SweepTrial, summarizeSweep, trialOf } from "./listing.ts";
 import { RepeatButton } from "./repeat-button.tsx";
 
 interface SweepSummaryProps {
   readonly id: string;
   readonly all: readonly RunOverview[];
+  readonly deleted: readonly RunOverview[];
   readonly entries: RunListEntries;
   readonly reader: RunDetailsLoader | undefined;
   readonly token: Token;
@@ -35,7 +39,7 @@ interface SweepSummaryProps {
 }
 
 /** A sweep's trials, best first, or the members of a task with roles. Each has its result and its cost, below the total. */
-export function SweepSummary({ id, all, entries, reader, token, now }: SweepSummaryProps) {
+export function SweepSummary({ id, all, deleted, entries, reader, token, now }: SweepSummaryProps) {
   const attempts = useMemo(
     () => all.filter((run) => trialOf(run, entries)?.sweepId === id),
     [id, all, entries],
@@ -43,8 +47,8 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
   const sweep = useMemo(() => {
     const runs = attempts.filter(({ isListed }) => isListed);
     const name = runs[0] && trialOf(runs[0], entries)?.sweep;
-    return name === undefined ? undefined : summarizeSweep(id, name, runs, entries);
-  }, [id, attempts, entries]);
+    return name === undefined ? undefined : summarizeSweep(id, name, runs, entries, deleted);
+  }, [id, attempts, entries, deleted]);
   useEffect(() => reader?.want(sweep?.runs ?? [], "values"), [reader, sweep]);
   const [wantsFailed, setWantsFailed] = useState(false);
   const isFiltered = wantsFailed && sweep?.tally.failed !== undefined;
@@ -54,11 +58,18 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
   const isByBest = ranking?.rankedBy === "best";
   const hasVersions = new Set(sweep.trials.map(({ code }) => code)).size > 1;
   const winner = ranking && describeWinner(ranking);
-  const isActive = sweep.runs.some((run) => run.isActive);
+  const isActive = sweep.runs.some((run) => run.isActive) || mayStartMore(sweep.notStarted);
+  const spared = sweep.trials.find(({ run }) => run.end?.kind === "not-launched")?.run.end;
+  const missing = describeNotStarted(sweep.notStarted, sweep.noun);
   const stateOf = ({ run }: SweepTrial) => {
     const { end } = entries.get(idOf(run)) ?? {};
-    const { title, tone } = end && !run.isActive ? endHeadline(end) : runHeadline(run, {}, now);
-    return <Badge tone={tone}>{title}</Badge>;
+    const { title, tone, isLive } = end && !run.isActive ? endHeadline(end) : runHeadline(run, {}, now);
+    // The table follows no provider, so it has only the phase.
+    return isLive && run.phase === "running" ? (
+      <Badge tone="good">Running</Badge>
+    ) : (
+      <Badge tone={tone}>{title}</Badge>
+    );
   };
   const machineOf = (run: RunOverview): string | undefined => {
     const { note, gpu } = entries.get(idOf(run)) ?? {};
@@ -87,6 +98,7 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
       aside={
         <span className="row">
           <strong>{`Total: ${formatMoney(sweep.cost, token)}${isActive ? " so far" : ""}`}</strong>
+          <GroupStopButton sweep={sweep} />
           {!isActive && <DeleteButton size="small" name={sweep.name} runs={attempts} />}
         </span>
       }
@@ -94,7 +106,9 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
       {ranking && (
         <div className="row spread">
           <p>
-            {describeTally(tally)}. {winner?.values && <strong>{winner.values} </strong>}
+            {describeTally(tally)}
+            {sweep.deletedCount > 0 && `, of which ${sweep.deletedCount} deleted`}.{" "}
+            {winner?.values && <strong>{winner.values} </strong>}
             {winner && `${winner.claim}${isActive ? " so far" : ""}.`}
           </p>
           <div className="row">
@@ -113,6 +127,8 @@ export function SweepSummary({ id, all, entries, reader, token, now }: SweepSumm
           </div>
         </div>
       )}
+      {spared && <Notice tone="warning">{spared.words}</Notice>}
+      {missing && <p className="muted">{missing}</p>}
       {ranking && ranking.means.length > 1 && metric !== "" && (
         <Means metric={metric} means={ranking.means} />
       )}

@@ -9,31 +9,32 @@ import { useKey } from "../key/key-provider.tsx";
 import { usePolledQuery } from "../market/market-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
+/** Splits a query's runs into those that remain and the deleted ones. */
+function useRemaining<Query extends { readonly data: readonly RunOverview[] | undefined }>(query: Query) {
+  const { data: all } = query;
+  const split = useMemo(
+    () => ({
+      data: all?.filter(({ local }) => !local?.isDeleted),
+      deleted: all?.filter(({ local }) => local?.isDeleted) ?? [],
+    }),
+    [all],
+  );
+  return { ...(query as Omit<Query, "data">), ...split };
+}
+
 /** Returns the runs of all the account's keys, newest first, including runs that were never ordered. */
 export function useRuns() {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
-  return usePolledQuery(
-    ["runs", key?.account.address],
-    key && dekuper ? () => dekuper.listOwn() : skipToken,
-    1_500,
-    8_000,
-  );
+  const read = key && dekuper ? () => dekuper.listOwn() : skipToken;
+  return useRemaining(usePolledQuery(["runs", key?.account.address], read, 1_500, 8_000));
 }
 
-/** Like `useRuns`, but includes the runs paid from the account's allowances, which no tab supervises. */
-export function useRunsWithAllowances(isWanted = true) {
+/** Returns all that the account has paid for: also its allowances' runs, which no tab supervises, and the deleted runs. */
+export function useBilledRuns(isWanted = true) {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
-  const read = key && dekuper && isWanted ? () => dekuper.list() : skipToken;
-  return usePolledQuery(["runs", key?.account.address, "with allowances"], read, 3_000, 30_000);
-}
-
-/** Like `useRunsWithAllowances`, but with the deleted runs, whose payments remain. */
-export function useBilledRuns() {
-  const dekuper = useSupervision()?.dekuper;
-  const { key } = useKey();
-  const read = key && dekuper ? () => dekuper.listBilled() : skipToken;
+  const read = key && dekuper && isWanted ? () => dekuper.listBilled() : skipToken;
   return usePolledQuery(["runs", key?.account.address, "billed"], read, 3_000, 30_000);
 }
 
@@ -60,7 +61,7 @@ export function useListedRuns() {
   const own = useRuns();
   const allowances = useAllowances();
   const hasAllowances = (allowances.data?.length ?? 0) > 0;
-  const all = useRunsWithAllowances(hasAllowances);
+  const all = useRemaining(useBilledRuns(hasAllowances));
   // Allowances that cannot be read do not hide the account's own runs.
   const isPending = [allowances, ...(hasAllowances ? [all] : [])].some(({ data, error }) => !data && !error);
   const data = useMemo(() => {
@@ -71,7 +72,11 @@ export function useListedRuns() {
       (one, other) => other.startedAt - one.startedAt,
     );
   }, [own.data, all.data]);
-  return { ...own, data, isPending };
+  const deleted = useMemo(
+    () => [...own.deleted, ...all.deleted.filter(({ allowance }) => allowance !== undefined)],
+    [own.deleted, all.deleted],
+  );
+  return { ...own, data, deleted, isPending };
 }
 
 /** Finds a run by its id or an id prefix. A full id also finds another account's run. `data` is null if nothing matches. */

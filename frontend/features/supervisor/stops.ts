@@ -4,13 +4,14 @@
  */
 
 import type { Dekuper, RunOptions } from "@dekuper/client";
-import type { Address, Hex } from "viem";
+import { groupOf } from "@dekuper/client/internal/runs";
+import { type Address, type Hex, isHex } from "viem";
 import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
 
 export interface PendingStop {
   readonly consumer: Address;
-  /** The id of the run's record, or of its order if there is no record. */
-  readonly id: Hex;
+  /** The id of the run's record, or of its order if there is no record, or of a group. */
+  readonly id: Hex | `group ${string}`;
   /** Ends the billing immediately, without waiting for the run to save its files. */
   readonly now: boolean;
 }
@@ -32,7 +33,13 @@ export async function sendStop(dekuper: Dekuper, stop: PendingStop, options: Run
   const slot = storageKeyOf(dekuper, stop);
   const noted = readText(slot);
   if (noted === undefined) return;
-  await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now: noted === "now" });
+  const [now, own] = [noted === "now", { ...options, by: "app" }];
+  if (isHex(stop.id)) await (await dekuper.attach(stop.id, own)).stop({ now });
+  else {
+    const runs = (await dekuper.list()).filter(({ local }) => `group ${local?.trial?.sweepId}` === stop.id);
+    const name = runs[0]?.sweep;
+    if (name !== undefined) await dekuper.stopGroup(groupOf(name, runs), { ...own, now });
+  }
   // Keep the request if the user has changed it to an immediate stop in the meantime.
   if (readText(slot) === noted) storeText(slot, undefined);
 }
@@ -43,7 +50,7 @@ export function listPendingStops(dekuper: Dekuper): PendingStop[] {
     const prefix = storagePrefixOf(dekuper, account.address);
     return storageKeysStartingWith(prefix).map((slot) => ({
       consumer: account.address,
-      id: slot.slice(prefix.length) as Hex,
+      id: slot.slice(prefix.length) as PendingStop["id"],
       now: readText(slot) === "now",
     }));
   });

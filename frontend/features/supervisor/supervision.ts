@@ -10,6 +10,7 @@ import { browserConnections } from "../peers/browser-connections.ts";
 import { browserLocks } from "../storage/browser-locks.ts";
 import { browserChainLogStore } from "../storage/browser-logs.ts";
 import { browserRunRecordStore } from "../storage/browser-records.ts";
+import { loadShownCurves } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { RunViewStore } from "../watch/view-store.ts";
 import type { Backups } from "./backups.ts";
@@ -73,8 +74,11 @@ export class Supervision {
       signerOf,
       store: browserChainLogStore(network.deployment),
     });
-    const isActive = async (id: Hex) => ((await this.dekuper.local.find(id))?.phase ?? "ended") !== "ended";
-    backups?.deleteExpired(isActive).catch(() => undefined); // the next page tries again
+    const isNeeded = async (id: Hex): Promise<boolean> => {
+      const run = await this.dekuper.local.find(id);
+      return run !== undefined && run.end?.outcome === undefined;
+    };
+    backups?.deleteExpired(isNeeded).catch(() => undefined); // the next page tries again
   }
 
   /** Returns the key and connections for a consumer address, or undefined if it belongs to another account. */
@@ -113,7 +117,11 @@ export class Supervision {
 
   /** Deletes runs here and at their providers. The user has seen what is lost with them. */
   async delete(runs: readonly RunOverview[]): Promise<void> {
-    await this.dekuper.delete(runs, { force: true, signal: this.signal });
+    await this.dekuper.delete(runs, {
+      force: true,
+      signal: this.signal,
+      cachedCurvesOf: (run) => loadShownCurves(this.dekuper, run),
+    });
     for (const run of runs) this.#watches.delete(idOf(run));
   }
 
@@ -132,6 +140,22 @@ export class Supervision {
     void this.#send(stop).then(() => removeEventListener("beforeunload", warn));
   }
 
+  /** Stops a sweep or a list. If that throws, or this tab closes, `repeatStops` sends it again. */
+  async stopGroup(consumer: Address, groupId: string): Promise<void> {
+    const stop = { consumer, id: `group ${groupId}`, now: false } as const;
+    savePendingStop(this.dekuper, stop);
+    this.#sending.add(stop);
+    try {
+      await sendStop(this.dekuper, stop, {
+        signal: this.signal,
+        onEvent: ({ kind }) => void (kind === "phase" && this.onChange()),
+      });
+    } finally {
+      this.#sending.delete(stop);
+      this.onChange();
+    }
+  }
+
   /** Retries a stop request until it is confirmed. Each failed attempt shows as a warning on the run's page. */
   async #send(stop: PendingStop): Promise<void> {
     const { dekuper, signal } = this;
@@ -140,7 +164,7 @@ export class Supervision {
       if (event.kind === "activity") warn(event.detail);
     };
     const warn = (why = ""): void =>
-      this.#watches.get(stop.id)?.warn(`The stop is not confirmed yet. ${why}`);
+      this.#watches.get(stop.id as Hex)?.warn(`The stop is not confirmed yet. ${why}`);
     const isStopped = (): Promise<boolean> =>
       sendStop(dekuper, stop, { signal, onEvent }).then(
         () => true,
