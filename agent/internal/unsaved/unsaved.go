@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"dekuper.io/agent/internal/cleanup"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/userland/stats"
@@ -95,9 +94,7 @@ type finder struct {
 	deadline time.Time
 	// namingDeadline ends the search of the folders whose files would only be named.
 	namingDeadline time.Time
-	// writableSince is cleanup.WritableSince for the root, whose device is rootDevice.
-	writableSince time.Time
-	rootDevice    uint64
+	image          image
 	// packagedFiles has the answers of filesListedIn.
 	packagedFiles map[string]map[string]bool
 	// unchangedDeadline ends the search of the folders that are neither changed nor in isKnown.
@@ -122,10 +119,7 @@ func Find(root paths.Root, search Search, written int64) []Finding {
 	if search.HasEnded {
 		f.deadline = time.Now().Add(FinalTimeLimit)
 	}
-	var top syscall.Stat_t
-	if root == "/" && syscall.Stat("/", &top) == nil {
-		f.writableSince, f.rootDevice = cleanup.WritableSince("/"), top.Dev
-	}
+	f.image = imageAt(string(root))
 	f.skipped = append(root.Mounts(), root.Input(), root.Output(), root.Checkpoint())
 	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
 		f.skipped = append(f.skipped, filepath.Join(string(root), name))
@@ -270,7 +264,7 @@ func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry]
 	}
 	var changed, unchanged []os.DirEntry
 	for _, entry := range all {
-		if entry.IsDir() && f.isOnlyInImage(entry) {
+		if entry.IsDir() && f.image.isUntouched(filepath.Join(folder, entry.Name()), entry) {
 			continue
 		} else if entry.IsDir() && !f.isKnown[filepath.Join(folder, entry.Name())] && !f.isChanged(entry) {
 			unchanged = append(unchanged, entry)
@@ -294,16 +288,6 @@ func (f *finder) searchableEntries(folder string) iter.Seq2[string, os.DirEntry]
 			}
 		}
 	}
-}
-
-// isOnlyInImage reports whether nothing below a folder has been written, so that even a huge image takes no time.
-func (f *finder) isOnlyInImage(entry os.DirEntry) bool {
-	info, err := entry.Info()
-	if err != nil {
-		return false
-	}
-	stat := info.Sys().(*syscall.Stat_t)
-	return stat.Dev == f.rootDevice && time.Unix(stat.Ctim.Unix()).Before(f.writableSince)
 }
 
 func (f *finder) isChanged(entry os.DirEntry) bool {
