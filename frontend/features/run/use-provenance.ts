@@ -1,22 +1,17 @@
-import type { RunOverview } from "@dekuper/client";
-import type { differencesOf } from "@dekuper/client/internal/runs";
+import type { Provenance, RunOverview } from "@dekuper/client";
 import { skipToken, type UseQueryOptions, useQueries } from "@tanstack/react-query";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { idOf } from "../watch/run-states.ts";
 
-export type RunProvenance = Parameters<typeof differencesOf>[0];
-
-/** Returns what each run ran. Only the browser that ordered a run has the digests of its files. */
-export function useProvenances(runs: readonly RunOverview[]): (RunProvenance | undefined)[] {
+/** Returns what each run ran. */
+export function useProvenances(runs: readonly RunOverview[]): (Provenance | undefined)[] {
   const supervision = useSupervision();
-  const queries = runs.map((run): UseQueryOptions<RunProvenance | null> => {
+  const queries = runs.map((run): UseQueryOptions<Provenance | null> => {
     const dekuper = supervision?.accessOf(run.consumer) && supervision.dekuper;
     return {
       // The packages are known once the run has ended.
       queryKey: ["provenance", idOf(run), run.phase, dekuper !== undefined],
-      queryFn: dekuper
-        ? async () => (await dekuper.read(run).provenance({ withTask: true })) ?? null
-        : skipToken,
+      queryFn: dekuper ? async () => (await dekuper.read(run).provenance()) ?? null : skipToken,
     };
   });
   return useQueries({ queries }).map(({ data }) => data ?? undefined);

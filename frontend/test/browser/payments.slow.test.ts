@@ -96,14 +96,11 @@ describe("a withdrawal whose answer is lost", () => {
 it("reports a deposit from the test account that a reload has interrupted", async (t) => {
   const { key, address, market: direct } = await market.account();
   const page = await visit(t, key);
-  await button(page, "Local test account").click();
+  await button(page, /^Local test account/).click();
   await field(page, "Amount to add").fill("7");
   const isPaid = async () => (await direct.funds(address)).free > 0n;
-  let broadcasts = 0;
-  // The tokens are minted first, and the answer to the deposit is lost.
-  rpc.limits.cuts = (calls, at) =>
-    broadcasts > 1 ||
-    (at === "after" && calls.some(({ method }) => method === "eth_sendRawTransaction") && ++broadcasts > 1);
+  // The answer to the deposit is lost, and so is every later one.
+  rpc.limits.cuts = (_, moment) => moment === "after" && isPaid();
   await button(page, /^Add 7/).click();
   await until("the deposit is mined", isPaid);
   await page.goto("about:blank");
