@@ -58,7 +58,7 @@ describe("dekuper run with output.to", { skip: unless("python-venv") }, () => {
     assert.deepEqual(await published(), ["output/answer"]);
   });
 
-  it("leaves the copy to `fetch` if nobody has followed the run to its end", async (t) => {
+  it("leaves the copy of a run that nobody has followed to a `fetch` with the same store", async (t) => {
     const s3 = await startS3();
     t.after(() => s3.close());
     await s3.request("/my-results", { method: "PUT" });
@@ -70,6 +70,12 @@ describe("dekuper run with output.to", { skip: unless("python-venv") }, () => {
     }
     await market.write("go", "");
     await market.untilPhase("y", "ended");
+    const other = await startS3();
+    t.after(() => other.close());
+    await other.request("/my-results", { method: "PUT" });
+    const refused = await market.run(["fetch", "y", "--json"], other.env);
+    assert.match(refused.stdout + refused.stderr, /Nothing was copied to s3:..my-results.runs/);
+    assert.doesNotMatch(await (await other.request("/my-results")).text(), /answer/);
     const { copiedTo } = (await market.run(["fetch", "y", "--json"], s3.env)).json<{ copiedTo: string }>();
     assert.equal(await (await s3.request(`${copiedTo.slice("s3:/".length)}/output/answer`)).text(), "43\n");
   });
