@@ -27,6 +27,8 @@ interface BrowserConnectOptions extends Pick<ConnectionOptions, "webRtc"> {
 interface BrowserTaskOptions extends RunOptions {
   /** The files next to the task file. Pass a whole folder through `choosePicked` first. */
   readonly files?: readonly PickedFile[] | undefined;
+  /** The paths that `choosePicked` has excluded. The launch stops if the code reads one. */
+  readonly leftOut?: readonly string[] | undefined;
   /** Values for the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string>> | undefined;
 }
@@ -87,11 +89,11 @@ export class BrowserDekuper extends Dekuper {
 
 function submissionOf(
   task: string | TaskFile,
-  { files = [], env, trust, signal }: BrowserTaskOptions,
+  { files = [], leftOut, env, trust, signal }: BrowserTaskOptions,
 ): Submission {
   const file = typeof task === "string" ? parseTaskFile(task) : task;
   return {
     origin: { project: file.name },
-    load: (access, salt) => loadPickedTask({ ...access, file, files, env, trust, salt, signal }),
+    load: (access, salt) => loadPickedTask({ ...access, file, files, leftOut, env, trust, salt, signal }),
   };
 }
