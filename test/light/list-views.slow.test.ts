@@ -79,7 +79,7 @@ describe("a list", { concurrency: 2 }, () => {
     });
 
     await t.test("a stop of an ended job leaves the one that has its machine", async () => {
-      assert.match(await said(other, "stop", "evals-1"), /evals-1 has succeeded already/);
+      assert.match(await said(other, "stop", "evals-1"), /evals-1 has ended already/);
       assert.equal(jobIn(await show(user, "evals"), "evals-3")?.phase, "running");
     });
 
@@ -133,6 +133,14 @@ describe("a list", { concurrency: 2 }, () => {
     process.kill(jobIn(await show(user, "lap"), "lap-1")?.supervisor ?? assert.fail(), "SIGKILL");
     await untilShown(user, "lap", ({ isStranded }) => isStranded);
     await user.release("lap-1");
+    await untilShown(other, "lap", (shown) => jobIn(shown, "lap-1")?.end);
+
+    await t.test(
+      "a stop claims nothing of a job that has succeeded, while its node still holds the machine",
+      async () => {
+        assert.match(await said(user, "stop", "lap-1"), /lap-1 has (succeeded|ended) already/);
+      },
+    );
     await untilShown(other, "lap", ({ isActive }) => !isActive);
 
     await t.test("the command and the SDK say that nothing will start", async () => {

@@ -180,7 +180,7 @@ function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boole
 
 /** A run can end by itself while it is billed, or just before the stop reaches it. */
 function describeOutcome({ end }: RunOverview, wasOver: boolean): string {
-  if (end?.kind === "succeeded") return "has succeeded already";
+  if (!wasOver && end?.kind === "succeeded") return "has succeeded already";
   const isOwnEnd = end?.outcome !== undefined && end.ended === undefined && end.isFailure;
   return wasOver || isOwnEnd ? "has ended already" : "is stopped";
 }

@@ -14,7 +14,7 @@ import {
   type TrialValues,
   tallyOf,
 } from "@dekuper/client/internal/tasks";
-import type { Token } from "@dekuper/protocol";
+import { type Token, withoutControls } from "@dekuper/protocol";
 import { formatMoney } from "../../output/format.ts";
 import { type Column, printTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
@@ -34,7 +34,7 @@ const STATE_COLOURS = { succeeded: "green", failed: "red", running: "cyan" } as 
 
 /** Makes a user's text one line of at most `width` columns. Commands differ at both ends, so the middle goes. */
 export function abbreviate(text: string, width: number): string {
-  const line = text.replace(/\p{Cc}/gu, "?");
+  const line = withoutControls(text.replace(/\n */g, "↵").replaceAll("\t", " "));
   if (displayWidth(line) <= width) return line;
   const marks = [...line];
   const take = (from: string[], room: number): string[] => {

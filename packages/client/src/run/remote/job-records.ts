@@ -50,8 +50,13 @@ export function trialIn(note: RunNote | undefined, submittedAt: number): Trial |
   };
 }
 
-/** Returns a job's first record. It has the id under which the launching machine lists the job. */
-export function jobRecordOf(order: NamedRun, place: JobPlace, found: RunNote | undefined): RunRecord {
+/** Returns a job's first record. It has the id under which the launching machine lists the job. `now` is Unix time. */
+export function jobRecordOf(
+  order: NamedRun,
+  place: JobPlace,
+  found: RunNote | undefined,
+  now: number,
+): RunRecord {
   const { taskId, consumer } = order;
   const { number, leases, at } = place;
   // All notes of an order have one key, so a node could answer with another job's.
@@ -69,7 +74,7 @@ export function jobRecordOf(order: NamedRun, place: JobPlace, found: RunNote | u
     },
     // Without a tombstone, its cost would go to the job before it.
     ...(place.isDeleted && {
-      deletion: { runId: id, at, leases: [] },
+      deletion: { runId: id, at: now, leases: [] },
       end: { kind: "unknown", words: "", at },
       isClosed: true,
     }),

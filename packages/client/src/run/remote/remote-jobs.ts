@@ -165,7 +165,7 @@ export class RemoteJobs {
       needsNote && !place.isDeleted
         ? await fetchNote(signer, leaseAt(place, 0), timeoutSignal(ANSWER_TIMEOUT_MS))
         : undefined;
-    const fresh = jobRecordOf(order, place, note);
+    const fresh = jobRecordOf(order, place, note, unixSecondsOf(this.#host.clock));
     if (isAlone && needsNote && fresh.trial === undefined) return undefined;
     const end = (head?.endKind ?? fresh.end) ? undefined : await this.#readEnd(signer, place);
     const isEnded = end !== undefined || place.until !== undefined || isOver(order);
@@ -194,7 +194,10 @@ export class RemoteJobs {
     const run = { taskId: leaseAt({ leases }, 0).taskId, leases };
     // The exit code alone is no success. Once the node has deleted the result, it is all that is known.
     const incidents = await fetchIncidents({ ...signer, run }, timeoutSignal(ANSWER_TIMEOUT_MS)).catch(
-      ignoreMissing,
+      (error: unknown) =>
+        isDekuperError(error) && (!error.retryable || error.code.startsWith("BLOB_"))
+          ? []
+          : Promise.reject(error),
     );
     return judgeEnd(end, { incidents });
   }
@@ -240,5 +243,5 @@ export class RemoteJobs {
 }
 
 function ignoreMissing(error: unknown): undefined {
-  if (!isDekuperError(error, "NOT_FOUND") && !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
+  if (!isDekuperError(error, "NOT_FOUND")) throw error;
 }
