@@ -133,3 +133,12 @@ func TestAProgramThatCannotExitIsEndedWithItsOwnExitCodeAndItsScriptGoesOn(t *te
 		}
 	}
 }
+
+func TestTheHooksLeaveNothingInASnapshot(t *testing.T) {
+	python, p := testPythons(t)[0], startPod(t)
+	p.openKey()
+	p.start(1, python+" -c pass", nil)
+	p.end()
+	_, chunks := p.snapshot()
+	equal(t, "chunks", len(chunks), 0)
+}

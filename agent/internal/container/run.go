@@ -24,6 +24,7 @@ import (
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/sessions/frames"
 	"dekuper.io/agent/internal/userland"
+	"dekuper.io/agent/internal/userland/pyhooks"
 	"dekuper.io/agent/internal/userland/stats"
 )
 
@@ -67,6 +68,7 @@ func Run(root paths.Root) (int, error) {
 		return 1, errors.New("`agent run` must be the first process of its container: it kills all others")
 	}
 	userland.MoveIn(string(root), root.Input())
+	pyhooks.WritePathFiles(root.Agent())
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT,
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)

@@ -48,9 +48,14 @@ func Offer(agent string) {
 	if path := filepath.SplitList(os.Getenv("PYTHONPATH")); !slices.Contains(path, folder) {
 		_ = os.Setenv("PYTHONPATH", strings.Join(append(path, folder), ":"))
 	}
-	// Many commands overwrite PYTHONPATH, so also add .pth files, which Python loads at start-up.
+	WritePathFiles(agent)
+}
+
+// WritePathFiles adds .pth files, which Python loads at start-up, because many commands overwrite PYTHONPATH. Call it
+// when the container starts too, so that their folders in the home do not count as the command's work.
+func WritePathFiles(agent string) {
 	for _, site := range siteFolders() {
-		file, text := filepath.Join(site, "dekuper-hooks.pth"), fmt.Sprintf(pathFile, folder)
+		file, text := filepath.Join(site, "dekuper-hooks.pth"), fmt.Sprintf(pathFile, installDir(agent))
 		if written, _ := os.ReadFile(file); string(written) != text && os.MkdirAll(site, 0o755) == nil {
 			_ = os.WriteFile(file, []byte(text), 0o644)
 		}
