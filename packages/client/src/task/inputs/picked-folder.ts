@@ -58,7 +58,7 @@ const LOCK_FILE = /(^|\/)(uv|poetry)\.lock$/;
  * @throws `INPUT_MISSING` if the folder contains Git LFS pointers
  * @example
  * const { kept, folders, leftOut } = await choosePicked(picked, true);
- * await dekuper.run(yaml, { files: [...kept, ...folders] });
+ * await dekuper.run(yaml, { files: [...kept, ...folders], leftOut });
  */
 export const choosePicked = (files: readonly PickedFile[], isProject: boolean): Promise<PickedSelection> =>
   selectFiles(folderOfFiles(files.map(withRelativePath)), isProject);
