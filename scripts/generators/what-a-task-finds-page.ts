@@ -48,9 +48,32 @@ A command that exits with 0 has succeeded only if all its work is in the result.
 - a new pod did not get a folder such as \`/results\`, and the command has not written it again;
 - another worker wrote files to a volume that worker 0's copy lacks, except logs, caches and excluded paths;
 - a provider has delivered nothing;
+- the search for files outside the output took over two minutes;
 - the kernel has killed a process for lack of memory;
+- a Python program has failed inside a shell script, [which ignored that](#a-crash-inside-a-script);
 - a line of one of your shell scripts could not run, and nothing tests its exit code, unless it is a Slurm script;
 - a background process was still writing files ten minutes after the command. One that is idle or only logs is killed without a wait.
+
+### A crash inside a script
+
+A shell script goes on after a failed line, and exits with the code of its last one. Dekuper lets it run as written, but the run is then \`incomplete\`:
+
+\`\`\`text
+error: The result is incomplete: \`python3 train.py\` failed with RuntimeError at
+  train.py:3, and line 1 of run.sh ignored that.
+\`\`\`
+
+An exception, an exit code other than 0 and a segmentation fault all count, also in the background, before \`| tee\`, and under a launcher such as \`torchrun\`. So does a failed \`srun\`. These do not:
+
+| Failure | Example |
+| --- | --- |
+| The script tests it. | \`python eval.py \\|\\| true\`, \`if python …\`, \`$?\`, \`wait $pid \\|\\| …\`, \`set +e\` |
+| It is tried again. | \`until python train.py\`, a loop with \`break\`, the same command succeeding later |
+| Another program has started it, and goes on. | \`subprocess.run\`, torchrun's restarts |
+| It only installs, signs in or asks. | \`pip install\`, \`wandb login\`, \`python -c "import flash_attn"\` |
+| A signal has ended it. | \`timeout 1h python train.py\`, \`kill $server\` |
+
+Other programs than CPython 3.8 or newer are not observed, and neither is \`python -I\`, or a virtual environment of your own whose \`PYTHONPATH\` you have replaced. Begin such a script with \`set -euo pipefail\`.
 
 ### The result folder's limit
 
@@ -72,9 +95,9 @@ These files may hold credentials, so only you can open that folder, and \`output
 They use what is left of \`output.maxSize\`. Beyond 100,000 files, the top-level folder with the most files is skipped. So are files that \`setup\` wrote, installed packages,
 virtual environments, well-known download caches, folders with a \`CACHEDIR.TAG\`, and sockets. Empty files directly in \`~\` or \`/tmp\` and symlinks that point elsewhere return only to a restart.
 
-**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The system's folders never come back: those for programs, such as \`/usr/lib\`, \`/usr/share\` and \`/usr/local/bin\`, and those for their state, such as \`/etc\`, \`/var/lib\` and \`/var/tmp\`. The result names new files there from 1 MiB on, and caches from 64 MiB. \`/usr/src/app\` is an ordinary folder.
+**Put large scratch files in \`/var/tmp\`,** because saving takes paid time. The system's folders for state, such as \`/etc\`, \`/var/lib\` and \`/var/tmp\`, never come back. The result names new files there from 1 MiB on, and caches from 64 MiB.
 
-In a very large image, the search for new files may run out of time. It looks into changed folders first, and the result names the folder at which it stopped.
+In \`site-packages\` and in the folders for programs, such as \`/usr/share\`, a folder's new files come back if they add up to 1 MiB. Code, and what pip, uv, conda or apt has installed, is left out. \`/usr/src/app\` is an ordinary folder.
 
 ## What a new pod finds
 
