@@ -76,6 +76,17 @@ it("a run of 0.5.0 resumes with the rows that it had, and a later one gets no ot
   }
 });
 
+it("a run of 0.7.0 resumes with its template's empty lines", async () => {
+  const lines = rows.map((_, at) => `Row ${at},${at % 3 === 0 ? "late" : ""},${at % 2}\n`);
+  const path = join(scratchFolder({ "a.csv": `text,note,label\n${lines.join("")}` }), "a.csv");
+  const context = { progress: { step: () => undefined, clear: () => undefined } } as never;
+  // That release gave this digest.
+  const earlier = { DATA_VERSION: "6c6fdeed0117", VALIDATION_PERCENT: "10" };
+  assert.deepEqual(await formerReadingOf(context, path, { text: "{text}\\nnote: {note}" }, earlier), {
+    text: "{text}\\Nnote: {note}",
+  });
+});
+
 it("a data file is read beyond 4 GiB, and not after it has changed", async () => {
   const path = join(scratchFolder({ "a.csv": "" }), "a.csv");
   truncateSync(path, 5 * 2 ** 30); // sparse, so it takes no space

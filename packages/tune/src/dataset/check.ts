@@ -187,6 +187,7 @@ export async function checkData(source: DataSource, options: DataOptions = {}): 
     skipped: bad,
     distinctHeldOut: division.distinctHeldOut,
     input: facts.input,
+    omitsEmptyLines: true,
     reading: { encoding, sheet, format, names: facts.names, isPositional: facts.isPositional },
     trainedKeys: formatKeys(division.trainedKeys),
   };

@@ -1,8 +1,8 @@
 /** A role's column may be a template that combines several, as in `{question}\n{options}`. */
-const PLACEHOLDER = /\{\{|\}\}|\\[n\\]|\{([^{}]+)\}/g;
-/** A line ends at a line break or at `\n`, unless that is in a column's name. */
+const PLACEHOLDER = /\{\{|\}\}|\\[nN\\]|\{([^{}]+)\}/g;
+/** A line ends at a line break or at `\n`, unless that is in a column's name. `\N` breaks the text, but not the line. */
 const LINE = /((?:\{\{|\\\\|\{[^{}]+\}|(?!\\n)[^\n])*)(?:\\n|\n|$)/g;
-const ESCAPES: Readonly<Record<string, string>> = { "{{": "{", "}}": "}", "\\\\": "\\" };
+const ESCAPES: Readonly<Record<string, string>> = { "{{": "{", "}}": "}", "\\N": "\n", "\\\\": "\\" };
 
 const placeholdersIn = (text: string): string[] =>
   [...text.matchAll(PLACEHOLDER)].flatMap(([, column]) => column ?? []);

@@ -9,3 +9,4 @@ export type { DataSource } from "../dataset/parts.ts";
 export { counted, excerpt, quotedList } from "../dataset/problems.ts";
 export { hintFor, type Question } from "../dataset/questions.ts";
 export { isTemplate } from "../dataset/template.ts";
+export { withEmptyLines } from "../recipes/older-formats/templates.ts";

@@ -1,8 +1,10 @@
 /** What a later recipe needs to know of a run that has tuned a model. The files come from a provider, so each is checked. */
+
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { FILE_FORMATS, type ReadOptions } from "../dataset/fields.ts";
 import { type Columns, type DataKind, ROLES } from "../dataset/roles.ts";
 import type { TextRow } from "../dataset/rows.ts";
+import { withEmptyLines } from "./older-formats/templates.ts";
 import { parseRecipeReport, parseRecipeSamples, RECIPE_RESULT } from "./report.ts";
 
 /** The files of the result from which `tunedRunOf` reads. */
@@ -115,13 +117,15 @@ export function tunedRunOf(
   const dataset = parsed(texts.get(RECIPE_RESULT.dataset));
   const stored = dataset?.input?.columns;
   const roles = ROLES.filter((role) => typeof stored?.[role] === "string");
+  const columnOf = (role: string): string =>
+    dataset.omitsEmptyLines ? stored[role] : withEmptyLines(stored[role]);
   const own = rowsIn(texts.get(RECIPE_RESULT.heldOut));
   return {
     id,
     name,
     spec,
     kind,
-    columns: roles.length > 0 ? Object.fromEntries(roles.map((role) => [role, stored[role]])) : undefined,
+    columns: roles.length > 0 ? Object.fromEntries(roles.map((role) => [role, columnOf(role)])) : undefined,
     reading: dataset?.reading ? readingIn(dataset.reading) : undefined,
     labels: textsIn(dataset?.labels),
     trainedKeys: typeof dataset?.trainedKeys === "string" ? dataset.trainedKeys : undefined,

@@ -55,14 +55,16 @@ describe("a sheet", () => {
   });
 
   it("has dates and durations in formats that it only numbers, also if it counts from 1904", async () => {
-    const styles = [27, 57, 55, 46].map((id) => `<xf numFmtId="${id}"/>`).join("");
-    const cells = [43_861, 43_861, 0.5, 1.25].map((value, style) => `<c s="${style}"><v>${value}</v></c>`);
+    const styles = [27, 57, 55, 46, 17, 20].map((id) => `<xf numFmtId="${id}"/>`).join("");
+    const cells = [43_861, 43_861, 0.5, 1.25, 43_861, 0.5].map(
+      (value, style) => `<c s="${style}"><v>${value}</v></c>`,
+    );
     const book = await workbookOf(row(...cells), {
       ...bookWith('<workbookPr date1904="1"/>'),
       "xl/styles.xml": `<styleSheet><cellXfs>${styles}</cellXfs></styleSheet>`,
     });
     assert.deepEqual(await rowsIn(file("a.xlsx", book), { format: "headerless" }), [
-      ["2024-02-01", "2024-02-01", "12:00:00", "30:00:00"],
+      ["2024-02-01", "2024-02-01", "12:00:00", "30:00:00", "2024-02-01", "12:00:00"],
     ]);
   });
 

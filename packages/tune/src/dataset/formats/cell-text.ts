@@ -42,6 +42,13 @@ export const BUILT_IN_FORMATS: ReadonlyMap<number, string> = new Map(
   }).flatMap(([pattern, ids]) => ids.map((id) => [id, pattern] as const)),
 );
 
+/** A model gets the built-in dates and times whole, and in one form, whichever part of them a sheet shows. */
+export const BUILT_IN_FORMATS_FOR_MODELS: ReadonlyMap<number, string> = new Map([
+  ...BUILT_IN_FORMATS,
+  ...[15, 16, 17].map((id) => [id, "yyyy-mm-dd"] as const),
+  ...[18, 19, 20, 21, 45, 47].map((id) => [id, "hh:mm:ss"] as const),
+]);
+
 /** Excel keeps 15 digits. */
 const digitsOf = (value: number): string => String(Number(value.toPrecision(15)));
 

@@ -5,7 +5,13 @@ import type { DataRecord, ReadOptions, Records } from "../fields.ts";
 import { copyOf } from "../hold-out.ts";
 import { type BadRow, dataError, flag, quoted, quotedList } from "../problems.ts";
 import { foldName } from "../roles.ts";
-import { BUILT_IN_FORMATS, numberText, shownNumber, shownText } from "./cell-text.ts";
+import {
+  BUILT_IN_FORMATS,
+  BUILT_IN_FORMATS_FOR_MODELS,
+  numberText,
+  shownNumber,
+  shownText,
+} from "./cell-text.ts";
 import { type Cells, cellReader, findHeader, headerByContent, trimmedRows } from "./header.ts";
 import { peek } from "./peek.ts";
 import { type Book, Sheet, type Value } from "./sheet.ts";
@@ -37,22 +43,27 @@ async function sharedTextsOf(file: ZipFile | undefined): Promise<string[]> {
   return texts;
 }
 
-/** Returns the number format of each style. */
-async function numberFormatsOf(file: ZipFile | undefined): Promise<(string | undefined)[]> {
-  const codes = new Map<number, string | undefined>(BUILT_IN_FORMATS);
-  const styles: (string | undefined)[] = [];
+/** Returns the number formats of each style: for a model's text, and for the shown one. */
+async function numberFormatsOf(
+  file: ZipFile | undefined,
+): Promise<Record<keyof Value, string | undefined>[]> {
+  const codes = new Map<number, string | undefined>();
+  const styles: number[] = [];
   let isInCellStyles = false;
   await visitAll(file, {
     open(tag, { numFmtId, formatCode }) {
       if (tag === "numFmt") codes.set(Number(numFmtId), formatCode);
       if (tag === "cellXfs") isInCellStyles = true;
-      if (tag === "xf" && isInCellStyles) styles.push(codes.get(Number(numFmtId)));
+      if (tag === "xf" && isInCellStyles) styles.push(Number(numFmtId));
     },
     close(tag) {
       if (tag === "cellXfs") isInCellStyles = false;
     },
   });
-  return styles;
+  return styles.map((id) => ({
+    text: codes.get(id) ?? BUILT_IN_FORMATS_FOR_MODELS.get(id),
+    shown: codes.get(id) ?? BUILT_IN_FORMATS.get(id),
+  }));
 }
 
 async function sheetsIn(
@@ -78,10 +89,11 @@ async function sheetsIn(
   });
   const texts = await sharedTextsOf(fileAt("xl/sharedStrings.xml"));
   const patterns = await numberFormatsOf(fileAt("xl/styles.xml"));
-  const patternOf = ({ s: style = "0" }: Attributes): string | undefined => patterns[Number(style)];
+  const patternOf = ({ s: style = "0" }: Attributes, use: keyof Value): string | undefined =>
+    patterns[Number(style)]?.[use];
   const textValue = (cell: Attributes, text: string): Value => ({
     text,
-    shown: shownText(text, patternOf(cell)),
+    shown: shownText(text, patternOf(cell, "shown")),
   });
   const book: Book = {
     isUncalculated,
@@ -91,8 +103,10 @@ async function sheetsIn(
       if (type === "s") return textValue(cell, texts[Number(value)] ?? "");
       if (type === "b") return textValue({}, isTrue(value) ? "TRUE" : "FALSE");
       if (type !== "n") return textValue(cell, unescaped(value));
-      const number = [Number(value), patternOf(cell), isFrom1904] as const;
-      return { text: numberText(...number), shown: shownNumber(...number) };
+      return {
+        text: numberText(Number(value), patternOf(cell, "text"), isFrom1904),
+        shown: shownNumber(Number(value), patternOf(cell, "shown"), isFrom1904),
+      };
     },
   };
   return listed.map(({ id, ...facts }) => ({ ...facts, sheet: new Sheet(fileAt(paths.get(id)), book) }));

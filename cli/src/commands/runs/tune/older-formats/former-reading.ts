@@ -1,4 +1,5 @@
-/** A checkpoint fits only the rows that made it, so a run that release 0.5.0 began resumes with the rows that it read. */
+/** A checkpoint fits only the rows that made it, so a run that an earlier release began resumes with the rows that it read. */
+import { withEmptyLines } from "@dekuper/tune/data";
 import type { CommandContext } from "../../../../context/context.ts";
 import { checkDataAt } from "../data-on-disk.ts";
 import type { TuneFlags } from "../flags.ts";
@@ -10,10 +11,20 @@ export async function formerReadingOf(
   flags: TuneFlags,
   earlier: Readonly<Record<string, string>> | undefined,
 ): Promise<TuneFlags> {
-  // Every later run has this variable.
-  if (earlier?.DATA_VERSION === undefined || earlier.VALIDATION_PERCENT !== undefined) return {};
+  if (earlier?.DATA_VERSION === undefined) return {};
   // The check that follows reports any fault.
   const read = (more: TuneFlags) => checkDataAt(context, path, { ...flags, ...more }).catch(() => undefined);
+  // Every run after release 0.5.0 has this variable.
+  if (earlier.VALIDATION_PERCENT !== undefined) {
+    const templates: TuneFlags = {};
+    for (const role of ["text", "label", "prompt", "answer", "system"] as const) {
+      const column = flags[role];
+      if (column !== undefined && withEmptyLines(column) !== column)
+        Object.assign(templates, { [role]: withEmptyLines(column) });
+    }
+    if (Object.keys(templates).length === 0 || (await read({}))?.digest === earlier.DATA_VERSION) return {};
+    return (await read(templates))?.digest === earlier.DATA_VERSION ? templates : {};
+  }
   let own: TuneFlags = {};
   let data = await read(own);
   if (data === undefined) {
