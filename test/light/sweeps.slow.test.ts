@@ -210,3 +210,38 @@ describe("a sweep with a failure", { concurrency: 2 }, () => {
     assert.match(shown, /^Total: .*, with 0\.\d+ dUSD for lines that you have edited or removed$/m);
   });
 });
+
+describe("a sweep whose trials fail alike", { concurrency: 2 }, () => {
+  const FLAGS = ["--sweep", "N=1..16", "--max-parallel", "2"];
+
+  it("launches only some, and the line that it prints launches all", async () => {
+    const { user } = await network.consumer();
+    const file = user.task("fit", "echo $N >n; echo 'ImportError: no helpers'; exit 1");
+    assert.match(
+      await said(user, ["run", file, ...FLAGS], 1),
+      /Not launched, because .*ImportError: no helpers/,
+    );
+    const shown = await user.run("show", "fit");
+    const [line = ""] = /dekuper run .*--allow failing-alike/.exec(shown) ?? assert.fail(shown);
+    await user.shell(`${line} --yes >again || true`).output();
+    assert.match(user.read("again"), /All trials: The command failed/);
+  });
+
+  it("launches only some if a script file hides their crash", async () => {
+    const { user } = await network.consumer();
+    user.write({ "fit.sh": "pyhton fit.py --n $N\necho done\n" });
+    const file = user.task("fit", "sh fit.sh", { inputs: ["fit.sh"] });
+    assert.match(await said(user, ["run", file, ...FLAGS], 1), /incomplete.*Not launched, because .*pyhton/);
+  });
+
+  const exempt = {
+    "for lack of memory": "echo 'torch.OutOfMemoryError: CUDA out of memory.'",
+    "after a step": "echo 'epoch 1 loss 0.5'; echo 'KeyError: 3'",
+  };
+  for (const [name, command] of Object.entries(exempt))
+    it(`launches all if they fail ${name}`, async () => {
+      const { user } = await network.consumer();
+      const file = user.task("fit", `echo $N >n; ${command}; exit 1`);
+      assert.match(await said(user, ["run", file, ...FLAGS], 1), /All trials: The command failed/);
+    });
+});

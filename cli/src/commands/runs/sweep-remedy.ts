@@ -44,7 +44,7 @@ function stepsToLaunchRest(
   if (local === undefined) return [];
   const count = plural(spared.length, local.trial?.kind === "list" ? "job" : "trial");
   return [
-    { text: `or, to run it as it is, with the ${count} that failures like this one have held back` },
+    { text: `or, to launch the other ${count} anyway` },
     withFlag(rerunOf(context, local, again).again, "--allow", "failing-alike", true),
   ];
 }
