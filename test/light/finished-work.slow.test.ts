@@ -10,13 +10,12 @@ const TRAINS = `cd $CHECKPOINT_DIR; [ -e latest ] && echo "found $(cat latest/mo
 mkdir -p step-$LR; echo "weights $LR" > step-$LR/model; ln -sfn $CHECKPOINT_DIR/step-$LR latest
 printf '#!/bin/sh\\necho loaded\\n' > load; chmod +x load; echo "loss $LR" > /output/report`;
 
-it("a success's checkpoint is in its result folder, from which a variant resumes once the provider has none", async (t) => {
+it("a success's checkpoint is in its result folder, from which a variant resumes once the provider has none", async () => {
   const { user } = await network.consumer();
   const file = user.task("train", TRAINS);
   const launch = (rate: number, ...flags: string[]) =>
     user.run("run", file, "--yes", "--wait", "--env", `LR=${rate}`, "--to", "result", ...flags);
-  const first = await launch(1);
-  t.diagnostic(first);
+  assert.match(await launch(1), /^folder +result \(1 file in output\/, 2 files in checkpoint\/\)$/m);
   assert.equal(user.read("result/checkpoint/step-1/model"), "weights 1\n");
   assert.match(await user.run("verify", "result", "--strict"), /checkpoint\//);
   assert.doesNotMatch(await user.run("copies"), /CHECKPOINT OF/);
@@ -37,7 +36,7 @@ it("a success's checkpoint is in its result folder, from which a variant resumes
   assert.equal(user.read("base/output/step-1/model"), "weights 1\n");
 });
 
-it("`status` names the day on which a volume expires, also after its run's deletion", async (t) => {
+it("`status` and `list` name the day on which a volume expires, also after its run's deletion", async () => {
   const { user } = await network.consumer();
   await user.run(
     "run",
@@ -46,8 +45,9 @@ it("`status` names the day on which a volume expires, also after its run's delet
     "--wait",
   );
   await user.run("delete", "fill", "--yes");
-  const status = user.start("status");
-  await status.ended;
-  t.diagnostic(status.stdout());
-  assert.match(status.stdout(), /A volume expires unless a run uses it:\ndata of \S+, kept until \d{4}-/);
+  for (const command of ["status", "list"])
+    assert.match(
+      await user.run(command),
+      /A volume expires unless a run uses it:\ndata of \S+, kept until \d{4}-/,
+    );
 });

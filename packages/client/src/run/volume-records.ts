@@ -13,13 +13,6 @@ type NamedVolume = LeaseVolumes["named"][number];
 export const volumeLeaseOf = ({ run, deletion }: RunRecord): VolumeLease | undefined =>
   run?.leases[0] ?? deletion?.volumeLease;
 
-export async function deletedVolumeLeases(account: Pick<Account, "recent">): Promise<VolumeLease[]> {
-  const records = await account.recent((heads) =>
-    heads.filter(({ deletion, hasVolumes }) => deletion && hasVolumes),
-  );
-  return records.flatMap(({ deletion }) => deletion?.volumeLease ?? []);
-}
-
 /** Adds fields to a record's named volumes. Returns the same record if there are none to add. */
 function withVolumeFields(
   record: RunRecord,

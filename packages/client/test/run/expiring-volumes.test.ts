@@ -9,7 +9,7 @@ import { fullAccountOf } from "../../src/run/account-view.ts";
 import { tombstoneOf } from "../../src/run/deletion/tombstone.ts";
 import { findExpiringVolumes } from "../../src/run/expiring-volumes.ts";
 import { newRecord } from "../../src/run/phase.ts";
-import { deletedVolumeLeases, recordVolumeRemoval } from "../../src/run/volume-records.ts";
+import { recordVolumeRemoval } from "../../src/run/volume-records.ts";
 import { aNetwork, aRun, aSpec } from "../builders.ts";
 import { key } from "../watch-builders.ts";
 
@@ -44,7 +44,7 @@ async function machine(t: TestContext) {
   const market = {
     runs: async () => [{ taskId: id, orderedAt: 1, leases: [{ ...lease, state: "completed" }] }],
   };
-  const access = { key, links: { ask }, market };
+  const access = { key, links: { ask }, market, runs: account.access().runs };
   t.mock.method(account, "access", () => access);
   const daysLeft = async (withinSeconds?: number) =>
     (await findExpiringVolumes(account, { withinSeconds })).map(({ keptUntil }) => (keptUntil - now) / DAY);
@@ -72,8 +72,7 @@ describe("a volume's expiry", () => {
     node.keptUntil = undefined;
     const lostSaveAt = async () => {
       const project = projectOf("llm", { volumes: { data: "/data" } }, key, undefined);
-      const runs = { all: async () => [], deleted: () => deletedVolumeLeases(account) };
-      const task = await locateVolumes({ project, spec: aSpec() }, { ...access, runs } as never);
+      const task = await locateVolumes({ project, spec: aSpec() }, access as never);
       return task.project.named[0]?.lostSaveAt;
     };
     assert.equal(await lostSaveAt(), now);

@@ -43,5 +43,8 @@ export function makeDiskSynchronous(): void {
       close: async () => fs.closeSync(fd),
     };
   });
+  Reflect.set(fs, "createReadStream", async function* (path: string, { start = 0 } = {}) {
+    yield fs.readFileSync(path).subarray(start);
+  });
   syncBuiltinESMExports();
 }

@@ -1,7 +1,7 @@
 import type { Patch } from "../patches.ts";
 
 /** Faults that releases had, put back into today's source. Some history must expose each. */
-export const MODEL_FAULTS: Readonly<Record<string, Patch>> = {
+export const MODEL_FAULTS: Readonly<Record<string, Patch | readonly Patch[]>> = {
   "a success's checkpoint is not part of its result": {
     file: "client/src/run/steps/finish.ts",
     from: "destination !== undefined && isFinishedWork(fetched)",
@@ -22,9 +22,12 @@ export const MODEL_FAULTS: Readonly<Record<string, Patch>> = {
     from: "await this.retainSuccess();",
     to: "",
   },
-  "a name means another project's run": {
-    file: "client/src/run/projects.ts",
-    from: "!hasDerivedName(record) || !isOtherProject(origin, here)",
-    to: "true",
-  },
+  "a name means another project's run": [
+    {
+      file: "client/src/run/projects.ts",
+      from: "!hasDerivedName(record) || !isOtherProject(origin, here)",
+      to: "true",
+    },
+    { file: "client/src/run/deletion/targets.ts", from: "!deleted.some(isMeant)", to: "true" },
+  ],
 };

@@ -6,7 +6,7 @@
 import { mkdtempDisposableSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseTaskFile } from "@dekuper/protocol";
+import { isDekuperError, parseTaskFile } from "@dekuper/protocol";
 import { LocalCopies } from "../../../src/node/local-copies.ts";
 import { fullAccountOf } from "../../../src/run/account-view.ts";
 import type { Dekuper } from "../../../src/run/dekuper.ts";
@@ -157,6 +157,9 @@ class ModelHistory {
       program.isReliable = true; // an interrupted deletion would leave open what the user has given up
       try {
         await dekuper.delete(target, { force: true });
+      } catch (error) {
+        if (!isDekuperError(error, "USAGE")) throw error;
+        program.note(`is refused: ${error.message}`);
       } finally {
         for (const { id } of own) if (records.get(id)?.deletion) this.#books.forget(id, true);
       }

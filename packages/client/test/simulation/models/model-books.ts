@@ -48,7 +48,7 @@ export class ModelBooks implements PodObserver {
 
   onStarted({ round }: Pod): void {
     const { base } = this;
-    if (base === undefined || round?.spec.after !== base.record.run?.taskId) return;
+    if (base === undefined) return;
     if (!base.isAtProvider) this.#world.reached.add(`resume of a ${base.outcome} that no provider has`);
     if (JSON.stringify(round?.saved) !== base.weights)
       this.#world.fail("the newest saved work is found", `It starts from ${JSON.stringify(round?.saved)}.`);
@@ -63,9 +63,10 @@ export class ModelBooks implements PodObserver {
   /** Notes the runs that have been downloaded since the last call, and then requires every model to be on the disk. */
   async check(): Promise<void> {
     for (const record of this.#machine.records.values()) {
-      const ended = record.run && record.isDelivered && this.#ended.get(record.run.taskId);
-      if (!ended || !record.run) continue;
-      this.#ended.delete(record.run.taskId);
+      const { taskId = "0x" } = record.run?.leases[0] ?? {};
+      const ended = record.isDelivered && this.#ended.get(taskId);
+      if (!ended) continue;
+      this.#ended.delete(taskId);
       this.models.add({ ...ended, record, isAtProvider: true, hasRun: true });
       this.#world.note(`run ${short(record.id)} has left ${ended.weights}`, `model of a ${ended.outcome}`);
     }
