@@ -165,6 +165,14 @@ describe("a training that is resumed", () => {
       assert.equal((await shown<Training>("train")).figures.loss.length, 8);
     });
 
+    await t.test("keeps that curve and the total once the earlier run is deleted", async () => {
+      const before = await shown<Training>("train");
+      await said("delete", first.id, "--yes");
+      const { figures, training } = await shown<Training>("train");
+      assert.deepEqual([figures, training.cost], [before.figures, before.training.cost]);
+      assert.match(await said("show", "train"), /succeeded, deleted/);
+    });
+
     await t.test("takes the machine and the flags along to another clone", async () => {
       enter(".");
       git("clone", "study", "clone");
