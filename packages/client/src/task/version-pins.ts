@@ -61,7 +61,8 @@ export function withPinningStep(file: TaskFile): TaskFile {
   return setup === "" || /^\s*#!(?!.*sh\b)/.test(setup) ? file : { ...file, setup: `${setup}\n${PROGRAM}` };
 }
 
-export const withoutPinningStep = (setup: string): string => setup.replace(new RegExp(`\n${PROGRAM}$`), "");
+export const withoutPinningStep = (setup: string): string =>
+  setup.replace(new RegExp(`\n${PROGRAM}$|${PROGRAM} `, "g"), "");
 
 /** Returns the setup and the variables of a spec whose file has gone through `withPinningStep`. */
 export const withPins = <Spec extends Pick<TaskSpec, "setup" | "env">>(

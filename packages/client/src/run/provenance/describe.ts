@@ -2,6 +2,7 @@
 
 import { formatBytes, formatMiB, type InstalledPackage } from "@dekuper/protocol";
 import type { GitState, Provenance, RepeatableRun } from "../../model/provenance.ts";
+import { withoutPinningStep } from "../../task/version-pins.ts";
 
 /** A fact in which two runs differ. A value is null for the run that lacks it. */
 export interface Difference {
@@ -69,7 +70,7 @@ const factsOf = <Item>(items: readonly Item[], entryOf: (item: Item) => readonly
 const FACTS: Readonly<Record<Difference["kind"], (run: RepeatableRun) => Facts | undefined>> = {
   setting: (run) => ({
     command: run.command,
-    setup: run.setup,
+    setup: run.setup && withoutPinningStep(run.setup).trimEnd(),
     commit: run.git && describeCommit({ ...run.git, branch: undefined }),
     uploads: run.uploads && describeUploads(run.uploads),
     image: describeImage(run),

@@ -23,6 +23,7 @@ import { differencesOf } from "../../../src/run/provenance/describe.ts";
 import { repeatableRunOf } from "../../../src/run/provenance/read.ts";
 import { concealRecord } from "../../../src/run/secrets.ts";
 import { storedTaskOf } from "../../../src/run/stored-task.ts";
+import { describeSetup } from "../../../src/task/preview.ts";
 import { isSameWork } from "../../../src/task/same-work.ts";
 import type { PreparedTask } from "../../../src/task/task.ts";
 import { aNetwork } from "../../builders.ts";
@@ -259,13 +260,15 @@ describe("a repeat", () => {
       { name: "study", version: "0", manager: "pip", isAdded: true, url: "file:///input" },
       { name: "ffmpeg", version: "7", manager: "apt", isAdded: true },
     ];
-    const { repeat } = await launched(
-      repository("setup: pip install einops\nvolumes: { notes: /notes }"),
+    const { repeat, provenance } = await launched(
+      repository("setup: uv pip install einops\nvolumes: { notes: /notes }"),
       {},
       { packages },
     );
     const again = await repeat();
     equal(again.spec.env._DEKUPER_PINS, "einops==0.8.0\nkit @ git+https://example.org/kit@abc");
+    const repeated = { ...provenance, setup: describeSetup(again) };
+    deepEqual(differencesOf(provenance, repeated), []);
     match(gapsOf(again), /volume notes.*\napt would install today's/);
     equal((await repeat({ rebuild: true })).spec.env._DEKUPER_PINS, undefined);
   });
