@@ -144,7 +144,7 @@ describe("a list", { concurrency: 2 }, () => {
     await untilShown(other, "lap", ({ isActive }) => !isActive);
 
     await t.test("the command and the SDK say that nothing will start", async () => {
-      assert.match(await said(user, "list"), /lap 3 jobs stranded .* nothing will start/);
+      assert.match(await said(user, "list"), /lap 3 jobs stranded, 1 succeeded .* nothing will start/);
       assert.match(await said(user, "show", "lap"), /without a supervisor, so nothing will start them/);
       assert.equal((await session.dekuper.findGroup("lap")).isStranded, true);
     });
@@ -158,6 +158,9 @@ describe("a list", { concurrency: 2 }, () => {
 
     await t.test("its next supervisor starts nothing after the stop", async () => {
       await other.run("stop", "--all");
+      const waiting = other.python('from dekuper.runs import Group\nGroup("lap").wait()');
+      await waiting.output(1);
+      assert.match(waiting.stderr(), /have not succeeded: 2 not started/);
       await user.start("--yes", "attach", "lap").ended;
       assert.equal((await session.market.runs(session.key.account.address)).length, 1);
       assert.equal(jobIn(await show(user, "lap"), "lap-3")?.end?.kind, "cancelled");

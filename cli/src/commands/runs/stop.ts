@@ -142,16 +142,16 @@ async function stopAndReport(
   };
 }
 
-/** Only the provider knows that a run without a supervisor had ended before the stop. */
+/** A run may have ended just before the stop, so that its supervisor has yet to record how. */
 async function withReportedEnd(context: CommandContext, run: RunOverview): Promise<RunOverview> {
-  if (run.end?.outcome !== undefined || run.leases.length === 0) return run;
+  if (run.end !== undefined || run.leases.length === 0) return run;
   const reader = (await context.dekuper()).read(run, AbortSignal.timeout(STATUS_TIMEOUT_MS));
   const { status } = await reader.details();
   const outcome = status?.result?.statement.outcome;
   if (outcome === undefined || outcome === "Stopped" || outcome === "CutOff") return run;
   const kind = endKindOf(status);
   const { isFailure, label } = endRuleOf(kind);
-  return { ...run, end: { kind, isFailure, label, outcome, words: "", at: run.end?.at ?? 0 } };
+  return { ...run, end: { kind, isFailure, label, outcome, words: "", at: run.endedAt ?? run.startedAt } };
 }
 
 /** Warns if a run has ended in the middle of a save. Returns 1 if it had to be killed there, and otherwise 0. */

@@ -12,6 +12,7 @@ import { checkedTrustOption } from "../model/provider-choice.ts";
 import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
+import { askStatus } from "../transport/status.ts";
 import type { Account } from "./account.ts";
 import { deletedRunError } from "./deletion/tombstone.ts";
 import type { SupervisorEvent } from "./events.ts";
@@ -44,10 +45,14 @@ import {
 import { runsReusing } from "./record-heads.ts";
 import { copiesOf, hasSavedWork } from "./saved-work.ts";
 import type { ConfirmCallbacks, SubmittedTask } from "./steps/context.ts";
+import { withSignedEnd } from "./steps/finish.ts";
 import { withSettledRequest } from "./steps/requests.ts";
 import { type RunOptions, reportActivity } from "./submission.ts";
 import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
 import { POLL_INTERVAL_MS } from "./waiting.ts";
+
+/** A silent provider must not hold up the answer to a stop. */
+const OWN_END_TIMEOUT_MS = 2_000;
 
 /**
  * How a run ended, and where its result was delivered.
@@ -517,6 +522,20 @@ export class RunHandle {
     const { end } = await this.record();
     if (end === undefined || end.kind === "cancelled" || end.kind === "not-ordered")
       await this.#close(signal);
+    if (end === undefined) await this.#keepOwnEnd(signal);
+  }
+
+  /** A run without a supervisor may have succeeded or failed before the stop, which only its provider knows. */
+  async #keepOwnEnd(signal: AbortSignal): Promise<void> {
+    const record = await this.record();
+    const [lease, other] = runOf(record)?.leases ?? [];
+    if (!lease || other || !record.isClosed || record.end?.outcome || record.controller) return;
+    const { links } = this.#account.access(record.consumer);
+    // The stop is complete, and a download corrects the end too.
+    const status = await askStatus(links, lease, signal, OWN_END_TIMEOUT_MS).catch(() => undefined);
+    const { outcome = "Stopped" } = status?.result?.statement ?? {};
+    if (outcome !== "Stopped" && outcome !== "CutOff")
+      await this.#account.update(this.id, (now) => withSignedEnd(now, status));
   }
 
   /** Closes the record of a run that is over, unless a supervisor is there to do that. */
