@@ -63,6 +63,8 @@ describe("two projects with a train.sh each", () => {
           /This project has no run called train\..* give its id: 0x/,
           line.join(" "),
         );
+      const found = await market.run(["show", "train"], { DEKUPER_CALLER: "python" });
+      assert.match(found.stderr, /This project has no run called train/);
       assert.equal((await shown(speech.id)).phase, "running");
       assert.match(
         await said(...plan, "--after", speech.id),

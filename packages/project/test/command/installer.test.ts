@@ -39,6 +39,12 @@ function aProject(files: Record<string, string>) {
 }
 
 describe("the installer", { skip: unless("pip") }, () => {
+  it("drops the constraints of NVIDIA's image, and keeps those beside them", () => {
+    const run = aProject({ "requirements.txt": "torch\n", pins: "" });
+    const env = { PIP_CONSTRAINT: "/etc/pip/constraint.txt pins" };
+    assert.match(run(`${SETUP}\necho "constraints: $PIP_CONSTRAINT"`, { env }), /^constraints: pins$/m);
+  });
+
   it("keeps a preview of torch, and installs again only if something has changed or the user asks", () => {
     const run = aProject({
       "requirements.txt": "--find-links .\ntorch>=2.4\ntuner\n",
