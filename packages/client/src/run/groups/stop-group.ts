@@ -75,7 +75,7 @@ export function stopGroup(
 ): Promise<unknown> {
   const stopEach = async (runs: readonly InternalOverview[]): Promise<void> => {
     const stops = runs.map(async (run) => (await RunHandle.of(account, run, options)).stop({ now }));
-    await Promise.allSettled(stops);
+    await Promise.allSettled(stops); // a failure is thrown once the other stops have finished
     await Promise.all(stops);
   };
   const why = { reason: "requested", by: options.by ?? "program" };

@@ -133,7 +133,7 @@ export class RemoteJobs {
     const { node, taskId, index } = leaseAt(order, 0);
     const answer = await signer.links
       .ask(node, "jobs", { taskId, index }, timeoutSignal(ANSWER_TIMEOUT_MS))
-      .catch(ignoreMissing);
+      .catch(ignoreMissing); // a node that has forgotten a lease has no more jobs to tell of
     const places = placesOf(order, answer ?? { handOvers: [], deleted: [] });
     const known = new Map(heads.map((head) => [jobNumberOf(head, taskId), head]));
     // A job's record is final once the next has one, because they are written in order.
@@ -186,8 +186,8 @@ export class RemoteJobs {
   }
 
   async #readEnd(signer: Signer, { leases }: JobPlace): Promise<RunEnd | undefined> {
-    const asking = leases.map((lease) =>
-      askStatus(signer.links, lease, undefined, ANSWER_TIMEOUT_MS).catch(ignoreMissing),
+    const asking = leases.map(
+      (lease) => askStatus(signer.links, lease, undefined, ANSWER_TIMEOUT_MS).catch(ignoreMissing), // the job is deleted
     );
     const end = endIn(mergeSiteStatuses(await Promise.all(asking)), unixSecondsOf(this.#host.clock));
     if (end?.kind !== "succeeded") return end;
