@@ -142,3 +142,11 @@ func TestTheHooksLeaveNothingInASnapshot(t *testing.T) {
 	_, chunks := p.snapshot()
 	equal(t, "chunks", len(chunks), 0)
 }
+
+func TestACrashIsSeenInTheInstallersIsolatedEnvironmentWithAnotherPythonPath(t *testing.T) {
+	python, p := testPythons(t)[0], startPod(t)
+	environment := p.root.Temporary() + "/.dekuper-install/env/python"
+	p.startAfterSetup(1, fmt.Sprintf("%s -m venv --without-pip %s; export PATH=%[2]s/bin:$PATH", python, environment),
+		"PYTHONPATH=. python3 -c 'exit(3)'; true")
+	equal(t, "incidents", programEnds(p.end()), "python3 :1 code=3")
+}

@@ -23,8 +23,8 @@ import (
 	"dekuper.io/agent/internal/strict"
 	"dekuper.io/agent/internal/unconfined"
 	"dekuper.io/agent/internal/userland"
-	"dekuper.io/agent/internal/userland/stats"
 	"dekuper.io/agent/internal/userland/pyhooks"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."

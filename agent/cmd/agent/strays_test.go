@@ -81,3 +81,15 @@ func TestAFileThatAStoppedRunsResultLacksIsALossAfterAResume(t *testing.T) {
 	index := next.outputIndex()
 	equal(t, "the result", fmt.Sprint(index.Shadowed.paths(), index.Skipped), "other/results/a[{/results/b earlier-pod}]")
 }
+
+func TestAModelThatAnInstalledPackageSavesBesideItsCodeComesBack(t *testing.T) {
+	const packages = "tmp/.dekuper-install/env/python/lib/python3.12/site-packages"
+	p := startPod(t)
+	p.openKey()
+	p.startAfterSetup(1, "mkdir -p "+packages+"/kit; yes | head -c 2000000 >"+packages+"/kit/vocabulary",
+		"cd "+packages+"; mkdir kit/runs; yes | head -c 2000000 >kit/runs/model; echo 1 >kit/runs/config")
+	p.end()
+	index := p.outputIndex(fields{"maxBytes": 8 << 20})
+	equal(t, "files", index.Shadowed.paths(), "other/"+packages+"/kit/runs/config other/"+packages+"/kit/runs/model")
+	equal(t, "named", fmt.Sprint(index.Skipped), "[]")
+}

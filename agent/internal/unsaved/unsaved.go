@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,6 +36,8 @@ const (
 	minReportedCacheBytes = 64 << 20
 	// maxOmitted limits the findings that are only named.
 	maxOmitted = 20
+	// installedEnvironment must match ENVIRONMENT_DIR of packages/python/installer/environment.py.
+	installedEnvironment = ".dekuper-install/env"
 	// readOnlyMount is the flag ST_RDONLY of statfs(2).
 	readOnlyMount = 1
 )
@@ -153,6 +156,8 @@ func (f *finder) find() (findings []Finding) {
 		f.walk(f.startDir, f.startDir, 1)
 		f.skipped = append(f.skipped, f.startDir)
 	}
+	// Of the installer's own folder, only the project's packages are searched, and nothing is merely named.
+	f.walkOmitted(filepath.Join(root.Temporary(), installedEnvironment), math.MaxInt64, sealed.StrayIsNoResult)
 	f.walk(string(root), string(root), 1)
 	if f.InVolumes {
 		for _, mount := range root.Mounts() {
