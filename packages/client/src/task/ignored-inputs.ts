@@ -126,7 +126,7 @@ function outputTestOf({ uses, savesModel }: PathUsage, placesOf: (use: PathUse) 
     const isOwnSave = savesModel && OWN_SAVE.test(name) && parentsOf(path).some((one) => written.has(one));
     if (written.has(path) || isOwnSave) return true;
     if (kind === "file") return writtenNames.has(name);
-    const hasOutputs = written.values().some((one) => isWithinFolder(one, path));
+    const hasOutputs = [...written].some((one) => isWithinFolder(one, path));
     return !loaded.has(path) && (hasOutputs || RESULT_FOLDER.test(name));
   };
 }

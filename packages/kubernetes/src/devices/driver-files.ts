@@ -62,9 +62,10 @@ async function findLibraries(env: NodeJS.ProcessEnv, signal: AbortSignal): Promi
   );
   const paths = folder
     ? readdirSync(folder).map((name) => join(folder, name))
-    : (await runCommand("/sbin/ldconfig", ["-p"], { signal }))
-        .matchAll(CACHED_LIBRARY)
-        .map(([, path = ""]) => path);
+    : Array.from(
+        (await runCommand("/sbin/ldconfig", ["-p"], { signal })).matchAll(CACHED_LIBRARY),
+        ([, path = ""]) => path,
+      );
   const libraries: Record<string, string> = {};
   for (const path of paths)
     if (DRIVER_LIBRARY.test(basename(path)) && existsSync(path))

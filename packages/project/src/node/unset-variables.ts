@@ -53,7 +53,7 @@ export function describeUnsetVariables(machine: Machine, usage: Usage, command: 
     .filter(isShell)
     .map(({ text }) => text);
   const all = [machine.setup, ...scripts].join("\n");
-  const settled = settledVariables(machine, all).union(SITE_FOLDERS);
+  const settled = new Set([...settledVariables(machine, all), ...SITE_FOLDERS]);
   const lacksOption = (name: string): boolean => {
     const option = OPTION_VARIABLE.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
     return (

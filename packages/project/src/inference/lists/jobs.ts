@@ -120,8 +120,8 @@ function withEffects(statements: readonly Statement[]): Line[] {
       for (const effect of within === undefined ? own : (["state"] as const)) effects.add(effect);
     }
     // By itself, a line such as `exit 3` or `true` prepares nothing.
-    const isBare = effects.values().every((effect) => effect === "control");
-    const rank = isBare ? RANKS.message : Math.max(...effects.values().map((effect) => RANKS[effect]));
+    const isBare = [...effects].every((effect) => effect === "control");
+    const rank = isBare ? RANKS.message : Math.max(...[...effects].map((effect) => RANKS[effect]));
     return { ...statement, effects, rank };
   });
 }
@@ -186,7 +186,7 @@ function roleOf(line: Line, position: Position): "job" | "preparation" | "skippe
     );
   if (text === "wait" && followsJob) return "skipped";
   if (rank === top) return "job";
-  if (effects.values().every((effect) => effect === "message" || effect === "control"))
+  if ([...effects].every((effect) => effect === "message" || effect === "control"))
     return isScript && effects.has("message") ? "skipped" : "job";
   if (effects.has("files") && followsJob)
     throw refusal(line, "changes files after a job", `${JOIN} ${AS_JOB}`);

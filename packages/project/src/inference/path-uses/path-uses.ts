@@ -73,7 +73,7 @@ export function findPathUsage(reached: readonly ProjectSource[]): PathUsage {
         : { ...found, source: source.path, isWritten, isLoaded: mention.isLoaded === true };
     });
   });
-  return { uses, savesModel: code.size === 0 || code.values().some(savesModel) };
+  return { uses, savesModel: code.size === 0 || [...code.values()].some(savesModel) };
 }
 
 function pathOf({ typed, key, isPath, isTail }: Mention): Pick<PathUse, "path" | "isTail"> | undefined {
