@@ -2,4 +2,4 @@
 package protocol
 
 // Number equals PROTOCOL in packages/protocol/src/wire/protocol-number.ts.
-const Number = 3
+const Number = 4

@@ -3,4 +3,4 @@
  * and only programs with equal numbers work together. Readers ignore unknown fields, so adding a field keeps the number.
  * Removing a field or changing its meaning raises it.
  */
-export const PROTOCOL = 3;
+export const PROTOCOL = 4;
