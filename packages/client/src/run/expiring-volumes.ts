@@ -60,7 +60,7 @@ export async function findExpiringVolumes(
     };
     const keptUntil = await listCopiesAtNode(search, { node: lease.node }).then(
       (copies) => copies.find((copy) => copy.volume.bytes > 0)?.volume.keptUntil,
-      () => recorded,
+      () => recorded, // the provider does not answer
     );
     return keptUntil && isDue(keptUntil) ? [{ project, name, provider: lease.provider, keptUntil }] : [];
   });

@@ -48,6 +48,7 @@ export async function deliverFinalCheckpoint(
     const store = account.host.files.checkpoints(record)(site);
     const download: SiteBundle["read"] = (name, memory) =>
       links.get(leaseAt(run, site).node, name, signal, memory);
+    // The store lacks the chunks that are newer than its last copy.
     const read: SiteBundle["read"] = (name, memory) => store.read(name).catch(() => download(name, memory));
     bundles.set(site, { bundle: save.digest, read });
   }
