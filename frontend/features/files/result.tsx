@@ -62,8 +62,8 @@ export function ResultDownload({
       </div>
       {isWhole && (
         <p className="muted">
-          It includes the final checkpoint, with {formatBytes(checkpointBytes)}. Only the provider has that,
-          until {formatTime(keptUntil)}.
+          The result includes the final checkpoint, with {formatBytes(checkpointBytes)}. This browser has no
+          copy of that.
         </p>
       )}
       {hasCheckpoint && !isWhole && (

@@ -35,7 +35,7 @@ export function SignatureCheck({ run, view }: RunSectionProps) {
         ? `The download has no complete receipt: ${view.receiptProblem}.`
         : hasReceipt && (
             <>
-              Its download has only the output and a receipt, with which anybody can{" "}
+              Its download has a receipt for the output, with which anybody can{" "}
               <Link href="/verify">verify its files</Link>.
             </>
           )}

@@ -61,7 +61,7 @@ it("the app shows a run as done when its provider answers again after the end", 
   });
 
   await t.test("and its download has the final checkpoint, which the provider keeps until then", async () => {
-    await page.getByText(/^It includes the final checkpoint/).waitFor();
+    await page.getByText(/^The result includes the final checkpoint/).waitFor();
     await looksRight(page, "final-checkpoint");
     assert.equal(await daysKept(page), 30);
     const archive = await download(page, /^Download the result/);
@@ -80,7 +80,7 @@ it("the app shows a run as done when its provider answers again after the end", 
 });
 
 async function daysKept(page: Page): Promise<number> {
-  const words = await page.getByText(/The provider keeps it until/).innerText();
-  const until = Date.parse(/until (.*?M)/.exec(words)?.[1]?.replace(/\s/g, " ") ?? "");
+  const words = await page.getByText(/^The provider deletes the files on/).innerText();
+  const until = Date.parse(/ on (.*?M)/.exec(words)?.[1]?.replace(/\s/g, " ") ?? "");
   return Math.round((until - Date.now()) / 86_400_000);
 }
