@@ -45,3 +45,30 @@ it("a sweep is ranked by the mean of its best values, and a fix pays only for it
   const table = await readFile(await download(page, "Download CSV"), "utf8");
   assert.match(table, /^trial,LR,SEED,best val_loss,.*\r\nrates-1,1,1,0\.11,2,/);
 });
+
+it("a sweep whose trials fail alike launches no more, until the user asks for all", async (t) => {
+  await using market = await TestMarket.open({ mode: "light", providers: 1 });
+  await using browser = await launchHeadlessShell();
+  const { network } = market.record;
+  const app = await serveDapp(network);
+  t.after(() => app.stop());
+  const { privateKey } = await market.account();
+  const page = await (await newProfile(browser, signedIn(app.url, network, privateKey))).newPage();
+  await openDraft(page, app.url, {
+    name: "broken",
+    script: "echo $N >n; echo 'ImportError: no helpers'; exit 1",
+  });
+  await unfold(page);
+  await field(page, "Sweep").fill("N=1..30");
+  await button(page, /^Run all 30/).click();
+
+  const row = page.getByRole("article", { name: "broken", exact: true });
+  await button(row, "Launch all").waitFor({ timeout: 120_000 });
+  await row.getByRole("link").first().click();
+  await page.getByText(/^Not launched, because \d+ trials failed alike .*ImportError: no helpers/).waitFor();
+  await looksRight(page, "sweep-failing-alike");
+  await button(page, "Launch all").first().click();
+  await button(page, /^Run all 30/).click();
+  const summary = page.getByRole("region", { name: "Sweep broken" });
+  await summary.getByText(/^30 failed/).waitFor({ timeout: 120_000 });
+});
