@@ -360,7 +360,7 @@ export class Supervisor {
       if (LEASE_CHANGING_STEPS.includes(step.kind)) await announceMembers(this.#account, record, signal);
       // The machine that stops a group may have looked for its runs just before this one started. It can still stop it later.
       if (step.kind === "settle" || ORDERING_STEPS.includes(step.kind))
-        await adoptGroupStop(this.#account, record).catch(() => false);
+        await adoptGroupStop(this.#account, record).catch(() => false); // the launch itself has succeeded
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
