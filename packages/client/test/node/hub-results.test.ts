@@ -128,6 +128,17 @@ describe("a result goes to a repository of Hugging Face", () => {
     assert.deepEqual(await copy(true), whole);
   });
 
+  it("with its final checkpoint only if the repository is private", async () => {
+    const folder = scratchFolder({ "output/report": "", "checkpoint/model.pt": "" });
+    const copy = async (isOutputFolder?: boolean) => {
+      await copyResult({ folder, to: "hf://org/results", isOutputFolder, env });
+      return commits.at(-1)?.files.has("checkpoint/model.pt");
+    };
+    assert.equal(await copy(), true);
+    access = { private: false };
+    assert.deepEqual([await copy(), await copy(true)], [false, true]);
+  });
+
   it("with a finding before the launch if the repository is public", async () => {
     assert.equal(await checkOutputTarget("hf://org/results", env), undefined);
     access = { private: false };
