@@ -43,7 +43,7 @@ export function makeDiskSynchronous(): void {
       close: async () => fs.closeSync(fd),
     };
   });
-  Reflect.set(fs, "createReadStream", async function* (path: string, { start = 0 } = {}) {
+  Reflect.set(fs, "createReadStream", async function* (path: string, { start = 0 }: { start?: number } = {}) {
     yield fs.readFileSync(path).subarray(start);
   });
   syncBuiltinESMExports();
