@@ -8,7 +8,7 @@ after(() => network[Symbol.asyncDispose]());
 
 const TRAINS = `cd $CHECKPOINT_DIR; [ -e latest ] && echo "found $(cat latest/model)" && ./load
 mkdir -p step-$LR; echo "weights $LR" > step-$LR/model; ln -sfn $CHECKPOINT_DIR/step-$LR latest
-printf '#!/bin/sh\\necho loaded\\n' > load; chmod +x load; echo "loss $LR" > /output/report`;
+printf '#!/bin/sh\\necho loaded\\n' > load; chmod +x load; echo "loss $LR" > /output/report; echo "step $LR loss 0.$LR"`;
 
 it("a success's checkpoint is in its result folder, from which a variant resumes once the provider has none", async () => {
   const { user } = await network.consumer();
@@ -32,6 +32,10 @@ it("a success's checkpoint is in its result folder, from which a variant resumes
     ].map((path) => user.read(`result/${path}`)),
     ["weights 2\n", "loss 2\n", "weights 1\n", "loss 1\n"],
   );
+  const first = await user.json<{ folder: string }>("show", taskId);
+  assert.equal(first.folder, user.path("result/earlier-1"));
+  assert.match(await user.run("show", "train", "--csv"), /^1,.*0\.1$.*^2,.*0\.2$/ms);
+  assert.doesNotMatch(await user.run("repeat", "result/earlier-1", "--dry-run"), /LR=2/);
   await user.run("fetch", taskId, "--checkpoint", "--to", "base");
   assert.equal(user.read("base/output/step-1/model"), "weights 1\n");
 });

@@ -21,6 +21,7 @@ import {
   isEarlierSaveSuperseded,
   isUnattended,
 } from "@dekuper/client/internal/runs";
+import { resultFolderOf } from "@dekuper/client/node/internal/results";
 import {
   DekuperError,
   describeSnapshot,
@@ -123,7 +124,7 @@ const showRun: Handler<ShowFlags> = async (context, [text = ""], options) => {
     ...timelineOf(run, payments, (line) => describeStatementLine(line, token, wording)),
     ...history.moments,
   ].sort((one, other) => one.time - other.time);
-  const folder = local?.folder;
+  const folder = local?.folder && resultFolderOf(local.folder, run.id);
   const otherProject = otherProjectFolderOf(run);
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;

@@ -44,7 +44,7 @@ function stepsToLaunchRest(
   if (local === undefined) return [];
   const count = plural(spared.length, local.trial?.kind === "list" ? "job" : "trial");
   return [
-    { text: `or, to launch the other ${count} anyway` },
+    { text: `or, to launch the other ${count} anyway, and the failed ones again` },
     withFlag(rerunOf(context, local, again).again, "--allow", "failing-alike", true),
   ];
 }

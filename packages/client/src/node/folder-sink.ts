@@ -49,7 +49,7 @@ import {
 import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit, updateGitIgnore } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
 import { localPathIn, localSymlinkTarget } from "./place-in.ts";
-import { freeEarlierName, mayHoldSuccess, setCheckpointAside } from "./set-aside.ts";
+import { freeEarlierName, mayHoldSuccess, setCheckpointAside, setRecordAside } from "./set-aside.ts";
 import { haveSameBytes, openStagedFile } from "./staged-file.ts";
 
 /**
@@ -375,8 +375,10 @@ export class FolderSink implements ResultSink {
     if (folder === undefined) return;
     const [from, to] = [localPathIn(this.folder, path), localPathIn(this.folder, `${folder}/${path}`)];
     // If the target exists, an interrupted commit has already moved the file.
-    if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined)
+    if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined) {
+      if (path === logPath(0)) await setRecordAside(this.folder, folder);
       await this.moveInto(folder, path);
+    }
     delete this.state?.earlier?.[path];
   }
 

@@ -2,7 +2,7 @@
  * Stores a success's final checkpoint as plain files in its result folder's `checkpoint/`, which is then this machine's only
  * copy: a resume encrypts those files again. They have a state file of their own, so no update of the output touches them.
  */
-import { constants, copyFile, link, readdir, rm } from "node:fs/promises";
+import { constants, copyFile, link, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Hex } from "viem";
 import type { SaveInfo, UnpackedCheckpoint } from "../data/checkpoint.ts";
@@ -19,7 +19,7 @@ import { FolderSink } from "./folder-sink.ts";
 import { readState } from "./folder-state.ts";
 import { readCopyOfState } from "./output-copy.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
-import { freeEarlierName, setCheckpointAside } from "./set-aside.ts";
+import { earlierNamesIn, freeEarlierName, setCheckpointAside } from "./set-aside.ts";
 
 /** Whose checkpoint a folder has. It is written once all the files are in place. */
 interface CheckpointSource {
@@ -59,8 +59,7 @@ export async function readUnpackedCheckpoint(
   run: Hex,
   site: number,
 ): Promise<UnpackedCheckpoint | undefined> {
-  const names = await readdir(folder).catch(() => []); // the user may have moved the folder
-  for (const name of ["", ...names.filter((one) => /^earlier-\d+$/.test(one))]) {
+  for (const name of ["", ...earlierNamesIn(folder)]) {
     const home = join(folder, name);
     const source = tryReadRecord(SOURCE_FORMAT, sourcePathIn(home));
     const save = source?.run === run && source.saves[site];

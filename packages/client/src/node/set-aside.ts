@@ -1,9 +1,11 @@
 /** Protects the finished work in a result folder from a later run that writes there, by moving it into `earlier-N/`. */
-import { existsSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { tryParseJson } from "@dekuper/protocol";
+import type { Hex } from "viem";
 import { decodeReceipt } from "../data/receipt/in-toto.ts";
-import { CHECKPOINT_METADATA_FOLDER, CHECKPOINT_PREFIX, RECEIPT_PATH } from "../data/sink.ts";
+import { CHECKPOINT_METADATA_FOLDER, CHECKPOINT_PREFIX, RECEIPT_PATH, RECORD_PREFIX } from "../data/sink.ts";
 
 /** Returns the name of a new subfolder for earlier files. */
 export function freeEarlierName(folder: string, reserved: readonly string[] = []): string {
@@ -33,4 +35,25 @@ export async function setCheckpointAside(folder: string, subfolder: string): Pro
     await mkdir(dirname(to), { recursive: true });
     await rename(from, to);
   }
+}
+
+/** Moves a result's record to where its log goes, so that the subfolder says whose result it has. */
+export async function setRecordAside(folder: string, subfolder: string): Promise<void> {
+  const [from, to] = [join(folder, RECORD_PREFIX), join(folder, subfolder, RECORD_PREFIX)];
+  if (!existsSync(from) || existsSync(to)) return;
+  await mkdir(join(folder, subfolder), { recursive: true });
+  await rename(from, to);
+}
+
+/** Returns the names of a result folder's `earlier-N` subfolders. */
+export const earlierNamesIn = (folder: string): string[] => globSync("earlier-+([0-9])", { cwd: folder });
+
+/** Returns where a run's result is: in the folder that it was delivered to, unless a later run has set it aside. */
+export function resultFolderOf(folder: string, run: Hex): string {
+  const earlier = earlierNamesIn(folder).map((name) => join(folder, name));
+  const isOwn = (home: string): boolean => {
+    const path = join(home, RECORD_PREFIX, "run.json");
+    return existsSync(path) && tryParseJson<{ id?: unknown }>(readFileSync(path, "utf8"))?.id === run;
+  };
+  return (earlier.length > 0 && [folder, ...earlier].find(isOwn)) || folder;
 }

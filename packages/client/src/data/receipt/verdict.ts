@@ -69,7 +69,9 @@ export function verdictOf(found: Verification, expected: Expectations = {}): Ver
   if (results.some(({ record }) => record !== "recorded"))
     warnings.push("The chain has not recorded this result, so nothing proves its date.");
   if (verified.length + problems.length === 0)
-    problems.push("The receipt is genuine, but there is no signed file to check.");
+    problems.push(
+      "The receipt is genuine, but there is no signed file to check. Providers sign the output, and no checkpoint.",
+    );
   if (expected.isStrict) for (const warning of warnings.splice(0)) problems.push(warning);
   if (problems.length > 0) return { isVerified: false, headline: "Verification failed.", problems, warnings };
   const bytes = formatBytes(verified.reduce((sum, { size }) => sum + size, 0));

@@ -26,6 +26,7 @@ import { writeRecordFiles } from "../provenance/record-files.ts";
 import { checkpointDestination, readUnpackedCheckpoint } from "../result-checkpoint.ts";
 import { copyResult, publishedFolder, requirePublishable } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
+import { resultFolderOf } from "../set-aside.ts";
 import { pinRemoteInputs } from "../sources/table.ts";
 import { listWrittenFiles } from "../written-files.ts";
 import { checkpointsFolder, pathsOf, removeCopy } from "./copy-folders.ts";
@@ -145,7 +146,10 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
     pinInputs: (context) => pinRemoteInputs({ ...context, env }),
     rebuildTask: taskRebuilder({ env, memoFolder, inputsAt }),
     indexHosts: () => indexHostsOf(process.env),
-    savedOutput: ({ folder }) => (folder === undefined ? undefined : outputOnDisk(join(folder, "output"))),
+    savedOutput: ({ id, folder, isDelivered }) =>
+      folder === undefined
+        ? undefined
+        : outputOnDisk(join(isDelivered ? resultFolderOf(folder, id) : folder, "output")),
     earlierLogs: async (run, { links }, signal, onMissing) =>
       (await earlierLogs({ folder: state, links }, run, signal, onMissing)).map(({ rank, path }) => ({
         rank,
