@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -54,7 +53,14 @@ type pod struct {
 	inputs      map[string][]byte // Parts.
 }
 
-var pods atomic.Int32
+// freeAddresses has the last bytes that no pod's address has. There are more pods than those, but never at once.
+var freeAddresses = func() chan int32 {
+	numbers := make(chan int32, 254)
+	for number := range int32(cap(numbers)) {
+		numbers <- number + 1
+	}
+	return numbers
+}()
 
 func startPod(t *testing.T) *pod {
 	t.Helper()
@@ -69,7 +75,8 @@ func startWorker(t *testing.T) *pod {
 	folder, err := os.MkdirTemp("", "pod") // A socket's path must be short.
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(folder) })
-	number := pods.Add(1)
+	number := <-freeAddresses
+	t.Cleanup(func() { freeAddresses <- number })
 	p := &pod{t: t, root: paths.Root(folder), address: nettest.Address(number)}
 	for _, path := range []string{p.root.Input(), p.root.Output(), p.root.Checkpoint(), p.root.Temporary(), folder + "/root"} {
 		must(t, os.Mkdir(path, 0o755))

@@ -76,7 +76,9 @@ func walk(root, folder string, visit func(name string, entry fs.DirEntry) error)
 	entries, err := os.ReadDir(filepath.Join(root, folder))
 	for _, entry := range entries {
 		name := folder + "/" + entry.Name()
-		if err != nil || entry.Name() == BusyFolder || strings.HasPrefix(name, "tmp/.dekuper-setup") {
+		// The agent writes these itself: the setup's records, and its Python hooks in the user's site-packages.
+		isAgents := strings.HasPrefix(name, "tmp/.dekuper-setup") || name == "root/.local"
+		if err != nil || entry.Name() == BusyFolder || isAgents {
 			continue
 		}
 		if err = visit(name, entry); err == nil && entry.IsDir() {

@@ -171,7 +171,7 @@ describe("on a terminal of 80 columns", () => {
     assert.deepEqual(overlongLines(seen()), []);
   });
 
-  it("`status` warns of a waiting run only if this machine should supervise it, and no process does", () => {
+  it("`status` warns of a waiting run only if it is stranded", () => {
     const run = {
       id: `0x${"12".repeat(32)}`,
       name: "a",
@@ -182,20 +182,22 @@ describe("on a terminal of 80 columns", () => {
     };
     const shown = (change: object): string => {
       const { out, seen } = onScreen();
-      printActiveRuns(out, [{ ...run, isActive: true, record: {}, ...change }] as never, token);
+      printActiveRuns(out, [{ ...run, isActive: true, isStranded: true, ...change }] as never, token);
       assert.deepEqual(overlongLines(seen()), []);
       return seen();
     };
     assert.match(shown({}), /^warning: a waits without a supervisor.*`dekuper attach 0x12121212 --detach`/ms);
-    const running = { phase: "running", leases: [{ state: "running", ratePerHour }] };
-    for (const change of [{ supervisor: { isController: true } }, { record: undefined }, running])
-      assert.doesNotMatch(shown(change), /warning/);
+    assert.doesNotMatch(shown({ isStranded: false }), /warning/);
   });
 
   it("`status` suggests attaching the oldest waiting run first", () => {
     const waiting = { name: "a", cost: 0n, phase: "hiring", leases: [], conditions: [], isActive: true };
     const { out, seen } = onScreen();
-    printActiveRuns(out, ["0x22", "0x11"].map((id) => ({ ...waiting, id, record: {} })) as never, token);
+    printActiveRuns(
+      out,
+      ["0x22", "0x11"].map((id) => ({ ...waiting, id, isStranded: true })) as never,
+      token,
+    );
     assert.match(seen(), /attach\s0x11\s0x22\s/);
   });
 

@@ -9,6 +9,7 @@ import { onScreen } from "../screen.ts";
 function printed(columns: Column[], rows: string[][], { isTTY = true, isVerbose = false } = {}): string[] {
   const { out, seen } = onScreen({ isTTY });
   out.isVerbose = isVerbose;
+  Object.assign(out.streams.stdout, { getColorDepth: () => 8 });
   printTable(out, columns, rows);
   return seen().split("\n").slice(0, -1);
 }

@@ -53,7 +53,7 @@ it("a program launches a run, and reads its log, its loss and the advice", async
   for (const line of [
     /^at most \d+n$/m,
     /^step 3 loss 0.5$/m,
-    /^failed \S+output$/m,
+    /^failed \S+output undefined$/m,
     /^last loss 0.5$/m,
     /^install opencv/m,
     /^NOT_FOUND/m,
