@@ -200,6 +200,19 @@ describe("a large sweep", () => {
     );
   });
 
+  it("calls a waiting trial stranded only while nothing supervises it", () => {
+    const isStranded = (more: object): boolean =>
+      overviewOf({ key, tasks: [], record: aTrial(1), ...more }, 5).isStranded;
+    assert.deepEqual(
+      [
+        {},
+        { supervisor: { isController: true } },
+        { record: aTrial(1, { isClosed: true, phase: "ended" }) },
+      ].map(isStranded),
+      [true, false, false],
+    );
+  });
+
   it("costs only its own jobs' part of a machine that goes on to work for another", () => {
     const {
       taskId,
