@@ -3,7 +3,6 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { tryParseJson } from "@dekuper/protocol";
-import type { Hex } from "viem";
 import { decodeReceipt } from "../data/receipt/in-toto.ts";
 import { CHECKPOINT_METADATA_FOLDER, CHECKPOINT_PREFIX, RECEIPT_PATH, RECORD_PREFIX } from "../data/sink.ts";
 
@@ -49,7 +48,7 @@ export async function setRecordAside(folder: string, subfolder: string): Promise
 export const earlierNamesIn = (folder: string): string[] => globSync("earlier-+([0-9])", { cwd: folder });
 
 /** Returns where a run's result is: in the folder that it was delivered to, unless a later run has set it aside. */
-export function resultFolderOf(folder: string, run: Hex): string {
+export function resultFolderOf(folder: string, run: string): string {
   const earlier = earlierNamesIn(folder).map((name) => join(folder, name));
   const isOwn = (home: string): boolean => {
     const path = join(home, RECORD_PREFIX, "run.json");
