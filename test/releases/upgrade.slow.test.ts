@@ -190,7 +190,7 @@ it(`an upgrade from release ${newestRelease.version}`, { skip }, async (t) => {
     const outdated = absent.otherMachine();
     outdated.command = released.command;
     const { message, hint } = await failureOf(outdated, "run", outdated.task("new", "true"));
-    assert.match(`${message} ${hint}`, /upgrade Dekuper here|Install the newest release/);
+    assert.match(`${message} ${hint}`, /Upgrade Dekuper here: .* speaks protocol/);
     const [held] = (await outdated.json<Listed[]>("list")).filter(({ state }) => state === "running");
     await outdated.json("stop", held?.taskId ?? assert.fail(), "--now");
     await until("the end of the run", () => readHoldings(stateDir).runs.length === 0);

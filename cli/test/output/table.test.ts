@@ -9,7 +9,7 @@ import { onScreen } from "../screen.ts";
 function printed(columns: Column[], rows: string[][], { isTTY = true, isVerbose = false } = {}): string[] {
   const { out, seen } = onScreen({ isTTY });
   out.isVerbose = isVerbose;
-  Object.assign(out.streams.stdout, { getColorDepth: () => 8 });
+  out.printable = (text) => text; // so that colours stay, whatever the variables say
   printTable(out, columns, rows);
   return seen().split("\n").slice(0, -1);
 }
@@ -44,7 +44,7 @@ describe("on a terminal of 80 columns", () => {
     return fc.tuple(fc.constant(columns), fc.array(fc.tuple(...cells), { maxLength: 3 }), fc.boolean());
   });
 
-  it("any table fits, and shows each word whole unless its column is optional", () => {
+  it("any table fits, and shows each word whole unless its column is optional", async () => {
     const check = ([columns, rows, isVerbose]: [Column[], string[][], boolean]): void => {
       const lines = printed(columns, rows, { isVerbose });
       for (const line of lines) assert.ok(displayWidth(line) <= 80, line);
@@ -54,7 +54,7 @@ describe("on a terminal of 80 columns", () => {
           if (cell && (isVerbose || columns[at]?.spare === undefined))
             for (const one of cell.split(" ")) assert.ok(seen.has(one) || seen.has(one.slice(5, -5)), one);
     };
-    fc.assert(fc.property(tables, check), { seed: 1, numRuns: 150 });
+    await fc.assert(fc.property(tables, check), { seed: 1, numRuns: 150 });
   });
 
   it("a long name gets a line of its own, and costs the other rows no column", () => {
