@@ -174,7 +174,7 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   await stopCluster(own.stateDir, { remove: true });
 
   await step("tells a member's old command to upgrade", async () => {
-    assert.match(await member.run(`${released} ${task("outdated", "true")}`, 1), /upgrade Dekuper here/);
+    assert.match(await member.run(`${released} ${task("outdated", "true")}`, 1), /Upgrade Dekuper here/);
   });
 
   await step("starts the waiting run with its ticket, and resumes the drained one", async () => {
