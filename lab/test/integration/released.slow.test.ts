@@ -40,7 +40,7 @@ it(`a lab of release ${newestRelease.version}`, async (t) => {
   await founder.json(...creating("127.0.0.1", firstPort, "agent"));
   const { invitation } = await founder.json("market", "invite", "--name", "ada", "--credits", "7");
   await ada.json("market", "join", `${invitation}`, "--name", "ours");
-  await founder.json("market", "backup", "old.tar");
+  await founder.json("market", "backup", "old.tar", "--no-encrypt");
   const before = published();
   /** Ada's key and files as they were after her join, on another machine. */
   const joined = readFileSync(fileOf(ada));
