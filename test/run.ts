@@ -21,7 +21,8 @@ import { HEADER, reportOf, summaryOf, wrap } from "./lib/summary.ts";
 import { TemporaryFolder } from "./lib/temporary-folder.ts";
 import { unassignedFiles } from "./lib/test-files.ts";
 import { runSuites } from "./lib/test-run.ts";
-import { preparations, suites } from "./suites.ts";
+import { preparations } from "./suites/preparations.ts";
+import { suites } from "./suites.ts";
 
 const USAGE = `npm test -- [options]
 
@@ -118,7 +119,7 @@ function checkArguments(): void {
     throw new Error("--stress and --seed take whole numbers from 1.");
   const unassigned = unassignedFiles(suites, root).join(", ");
   if (unassigned !== "")
-    throw new Error(`No suite runs ${unassigned}. Declare one in test/suites.ts or test/market-suites.ts.`);
+    throw new Error(`No suite runs ${unassigned}. Declare one in test/suites.ts or test/suites/.`);
 }
 
 /** Says what has changed. Returns undefined if nothing has. */

@@ -1,4 +1,4 @@
-/** Declares every suite, with its tier and what it needs. Those that start markets are in market-suites.ts. */
+/** Declares every suite, with its tier and what it needs. Those that start markets or browsers are in `suites/`. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Changes } from "./lib/changes.ts";
@@ -9,7 +9,13 @@ import { root } from "./lib/run-suite.ts";
 import type { Need, Suite } from "./lib/suite.ts";
 import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
 import { exempt, languageOf } from "./lint/files.ts";
-import { marketPreparations, marketSuites } from "./market-suites.ts";
+import { appSuites } from "./suites/app.ts";
+import { clusterSuites } from "./suites/clusters.ts";
+import { gpuSuites } from "./suites/gpus.ts";
+import { integrationSuites } from "./suites/integration.ts";
+import { labSuites } from "./suites/labs.ts";
+import { lightSuites } from "./suites/light.ts";
+import { workloadSuites } from "./suites/workloads.ts";
 
 const bin = (name: string): string => `node_modules/.bin/${name}`;
 
@@ -86,36 +92,8 @@ const goTests = (name: string, ...flags: string[]): Suite => ({
   files: filesOf("agent/**/*_test.go"),
 });
 
-/** Each takes up to minutes on a new machine, and seconds later. */
-export const preparations: readonly Suite[] = [
-  {
-    group: "preparation",
-    name: "prepare the contracts",
-    command: [bin("hardhat"), "build", "--no-tests"],
-    counts: "command",
-    prepares: ["contracts"],
-  },
-  ...marketPreparations,
-];
-
 /** Suites that spend much of their time waiting for a chain, a peer or a browser. */
 const waiting: readonly Suite[] = [
-  nodeTests({
-    group: "browser",
-    name: "dApp",
-    files: ["frontend/test/browser/**/!(*.slow).test.ts"],
-    flags: ["--import=./test/kit/steady-network.ts"],
-    concurrency: 2,
-    needs: ["contracts", "chromium"],
-  }),
-  // Some of these install packages, and so stay in the machine's network.
-  nodeTests({
-    group: "browser",
-    name: "dApp",
-    files: ["frontend/test/browser/**/*.slow.test.ts"],
-    concurrency: 2,
-    needs: ["contracts", "chromium"],
-  }),
   ...(
     [
       ["oracle with a chain", "life/**/"],
@@ -144,13 +122,6 @@ const waiting: readonly Suite[] = [
     files: ["cli/test/python.test.ts"],
     needs: ["contracts"],
     isCostly: true,
-  }),
-  nodeTests({
-    group: "packages",
-    name: "npm packages",
-    files: ["test/packages/*.test.ts"],
-    concurrency: 2,
-    needs: ["contracts", "go"],
   }),
   // Apart from the client's other tests, which mock the clock.
   inOneProcess({
@@ -310,7 +281,13 @@ const checks: readonly Suite[] = [
 
 /** The longest come first, so that short ones fill the end. */
 export const suites: readonly Suite[] = [
-  ...marketSuites,
+  ...workloadSuites,
+  ...labSuites,
+  ...lightSuites,
+  ...integrationSuites,
+  ...gpuSuites,
+  ...clusterSuites,
+  ...appSuites,
   ...waiting,
   ...inGo,
   ...ofContracts,

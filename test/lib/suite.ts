@@ -41,6 +41,11 @@ export interface Suite {
   readonly prepares?: readonly Prepared[];
   /** The test files that it runs, from which its inputs follow. A suite without them depends on every file. */
   readonly files?: readonly string[];
+  /**
+   * For a slow suite: the folders and files outside of the tests that it is about, such as our adapter of another program and its
+   * pin. The suite is stale once one of these or its own test code has changed.
+   */
+  readonly subject?: readonly string[];
   /** True if an earlier pass never stands in for it. */
   readonly alwaysRuns?: boolean;
   /** Set for a check that `--changed` runs. Returns the settings that differ then, or false if the changes do not concern it. */

@@ -1,6 +1,6 @@
 /** Assigns test files to suites. */
 import { existsSync, globSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { listFiles } from "./checkout.ts";
 import { root } from "./run-suite.ts";
 import type { Suite } from "./suite.ts";
@@ -37,6 +37,17 @@ export function nodeTests({ flags = [], concurrency = 1, isCostly, ...suite }: N
     command: ["node", "--test", ...options, ...files],
     counts: "node-test",
   }));
+}
+
+/** Declares a suite for each file, such as `integration/moves`. `overrides` replaces settings of single files, by the name before the dot. */
+export function eachFile(
+  common: Omit<NodeTests, "name">,
+  overrides: Readonly<Record<string, Partial<NodeTests>>> = {},
+): Suite[] {
+  return filesOf(...common.files).flatMap((file) => {
+    const [stem = ""] = basename(file).split(".");
+    return nodeTests({ ...common, name: `${common.group}/${stem}`, files: [file], ...overrides[stem] });
+  });
 }
 
 /** Cuts a suite of Node or Go tests down to some of its files, without shards. Go runs their whole packages. */

@@ -16,7 +16,8 @@ import type { Suite } from "../lib/suite.ts";
 import { HEADER, lineOf, summaryOf } from "../lib/summary.ts";
 import { filesOf, unassignedFiles } from "../lib/test-files.ts";
 import { runSuites, type TestRunOptions } from "../lib/test-run.ts";
-import { preparations, suites } from "../suites.ts";
+import { preparations } from "../suites/preparations.ts";
+import { suites } from "../suites.ts";
 import { repository } from "./repository.ts";
 
 const never = new AbortController().signal;
