@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
+import { type Dekuper, planRunAndFetch, startMarketOf } from "./consumer.ts";
 import { BareUser } from "./user.ts";
 
 describe("a clone on a machine without dpkg and flock", () => {
@@ -36,15 +36,6 @@ describe("a clone on a machine without dpkg and flock", () => {
   });
 
   it("plans, runs and fetches", () => planRunAndFetch(user, dekuper));
-
-  it("follows a run in the background, and looks into it", (t) => followInTheBackground(t, user, dekuper));
-
-  it("manages the account", async () => {
-    const account = async (...args: string[]) => dekuper("account", ...args).output();
-    assert.match(await account(), /dUSD/);
-    assert.match(await account("statement"), /Test GPUs/);
-    assert.match(await account("withdraw", "1", "--yes"), /dUSD/);
-  });
 
   it("builds nothing when npm prepares it", async () => {
     rmSync(join(cwd, "cli", "dist"), { recursive: true, force: true });

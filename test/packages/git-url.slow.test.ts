@@ -1,4 +1,4 @@
-/** `npm install git+file://…` into an empty project, and the command that it gives to a user who has only Node 20. */
+/** `npm install --global git+file://…` by a user without root, whose caches are empty and who has only Node 20. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -9,35 +9,39 @@ import { BareUser } from "./user.ts";
 /** Makes Node 26 pass for a Mac's. The Node that launches it stays what it is, and so installs a binary that runs here. */
 const AS_ON_A_MAC = `if(parseInt(process.versions.node)>20)Object.defineProperty(process,'platform',{value:'darwin'})`;
 
-describe("the command, installed from the git URL into a project", () => {
+describe("the command, installed from the git URL", () => {
   let user: BareUser;
-  let app = "";
+  let prefix = "";
   let stopMarket: (() => Promise<void>) | undefined;
   const startWith =
     (env = {}): Dekuper =>
     (...args) =>
-      user.start(join(app, "node_modules", ".bin", "dekuper"), args, { cwd: app, env });
+      user.start(join(prefix, "bin", "dekuper"), args, { env });
   const dekuper = startWith();
 
   before(async () => {
     user = await BareUser.create();
-    app = join(user.home, "app");
-    user.write({ "app/package.json": "{}" });
-    const install = ["install", "--prefer-offline", `git+file://${user.publishWorkingTree()}`];
-    await user.run("npm", install, { cwd: app, hasOurCache: true });
+    prefix = join(user.home, "programs");
+    await user.run("npm", [
+      "install",
+      "--global",
+      "--prefix",
+      prefix,
+      `git+file://${user.publishWorkingTree()}`,
+    ]);
     stopMarket = await startMarketOf(user);
   });
   after(() => stopMarket?.());
 
-  it("brings only its WebRTC library, and is the only program in the project", () => {
-    const names = (folder: string) => readdirSync(join(app, "node_modules", folder)).sort();
+  it("brings only its WebRTC library, and is the only program", () => {
+    const names = (folder: string) => readdirSync(join(prefix, folder)).sort();
     const webRtc = ["@node-datachannel", "detect-libc", "node-datachannel"];
-    assert.deepEqual(names("."), [".bin", ".package-lock.json", "@dekuper", ...webRtc]);
-    assert.deepEqual(names(".bin"), ["dekuper"]);
+    assert.deepEqual(names("lib/node_modules/@dekuper/repository/node_modules"), webRtc);
+    assert.deepEqual(names("bin"), ["dekuper"]);
   });
 
-  it("starts with npx, and installs Node 26 on its first start", async () => {
-    const { stdout, stderr } = await user.run("npx", ["dekuper", "--help"], { cwd: app });
+  it("installs Node 26 on its first start", async () => {
+    const { stdout, stderr } = await user.run(join(prefix, "bin", "dekuper"), ["--help"]);
     assert.match(stdout, /^Usage: dekuper/);
     assert.match(stderr, /^set-up: installing Node 26\.\d+\.\d+ \(this is 20\./m);
   });
@@ -60,5 +64,10 @@ describe("the command, installed from the git URL into a project", () => {
       await dekuper("node", "start").said(1),
       /install the package @dekuper\/node too.+`npm run pack`/s,
     );
+  });
+
+  it("is removed by the name that the manual gives", async () => {
+    await user.run("npm", ["uninstall", "--global", "--prefix", prefix, "@dekuper/repository"]);
+    assert.deepEqual(readdirSync(join(prefix, "bin")), []);
   });
 });

@@ -18,8 +18,6 @@ const OF_THE_NETWORK = /^(https?_proxy|no_proxy|node_extra_ca_certs|ssl_cert_fil
 export interface StartOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** Runs with the rights of the tests, and so with their warm npm cache. */
-  readonly hasOurCache?: boolean;
 }
 
 /** A user who is not root, with an empty home. The PATH has Node 20, npm and git, but no Go, anvil, dpkg or flock. */
@@ -62,12 +60,11 @@ export class BareUser {
       npm_config_registry: this.#registry,
       npm_config_audit: "false",
       npm_config_update_notifier: "false",
-      ...(options.hasOurCache && { npm_config_cache: npmSetting("cache") }),
       ...options.env,
     };
     return new Program(file, args, {
       cwd: options.cwd ?? this.home,
-      as: { env, ...(!options.hasOurCache && this.#ids) },
+      as: { env, ...this.#ids },
     });
   }
 

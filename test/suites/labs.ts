@@ -3,6 +3,15 @@ import type { Suite } from "../lib/suite.ts";
 import { eachFile, nodeTests } from "../lib/test-files.ts";
 import { lightPods, realPods } from "./needs.ts";
 
+/** How the command gets onto a machine, and starts there. */
+const INSTALLATION = [
+  "package-lock.json",
+  "packages/machine",
+  "cli/bin",
+  "cli/bundler.mjs",
+  "scripts/prepare.mjs",
+];
+
 export const labSuites: readonly Suite[] = [
   eachFile(
     { group: "guest", files: ["test/guest/*.slow.test.ts"], needs: ["kubernetes", "guests", "program:ssh"] },
@@ -33,8 +42,24 @@ export const labSuites: readonly Suite[] = [
   nodeTests({
     group: "packages",
     name: "npm packages",
-    files: ["test/packages/*.test.ts"],
+    files: ["test/packages/{chain-names,images}.test.ts"],
     concurrency: 2,
-    needs: ["contracts", "go"],
   }),
+  eachFile(
+    { group: "packages", files: ["test/packages/*.slow.test.ts"], needs: ["contracts", "go"] },
+    {
+      clone: { subject: [...INSTALLATION, "scripts/setup.mjs"] },
+      "git-url": { subject: INSTALLATION },
+      packed: {
+        subject: [
+          ...INSTALLATION,
+          "scripts/pack.ts",
+          "packages/client/README.md",
+          "packages/client/src/index.ts",
+          "packages/kubernetes/src/images/command-layer.ts",
+          "docs/start/install.md",
+        ],
+      },
+    },
+  ),
 ].flat();

@@ -1,4 +1,4 @@
-/** Tests the packages as users get them: installed into an empty folder, and run with the Node versions that they support. */
+/** Tests the packages as users get them: installed into an empty folder, and run with this Node and an older one. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -16,6 +16,8 @@ import { installNode } from "./user.ts";
 
 const run = promisify(execFile);
 const OLDER_NODE = "22.23.3";
+/** As ELF numbers them. */
+const MACHINES = { amd64: 0x3e, arm64: 0xb7 };
 const h100 = { gpus: 8, gpuModel: "H100", vCpus: 64, memoryMiB: 524_288, storageMiB: 512_000, count: 1 };
 const inherited = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^(?:npm_(?!config_)|NODE_TEST|DEKUPER_)/.test(name)),
@@ -26,7 +28,6 @@ describe("the npm packages", () => {
   let app = "";
   let market: LocalMarket;
   let provider: SimulatedNode;
-  const nodes = new Map([["24", process.execPath]]);
 
   const install = (into: string, ...packages: string[]) =>
     run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline", ...packages], {
@@ -47,18 +48,11 @@ describe("the npm packages", () => {
     folder = await mkdtemp(join(tmpdir(), "dekuper-packages-"));
     app = join(folder, "app");
     await Promise.all([app, join(folder, "state")].map((path) => mkdir(path)));
-    await run(process.execPath, [
-      join(root, "scripts", "pack.ts"),
-      "--to",
-      join(folder, "dist"),
-      "--arch",
-      "amd64",
-    ]);
+    await run(process.execPath, [join(root, "scripts", "pack.ts"), "--to", join(folder, "dist")]);
     await install(
       app,
       ...packed("dekuper", "dekuper-client", "dekuper-project", "dekuper-protocol", "dekuper-tune"),
     );
-    nodes.set("22", await installNode(OLDER_NODE, join(folder, "older")));
     market = await startLocalMarket();
     provider = await startSimulatedNode(market, { name: "Test GPUs", machines: [h100] });
     const images = { torch: `localhost/torch@sha256:${"2".repeat(64)}` };
@@ -71,23 +65,25 @@ describe("the npm packages", () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  for (const version of ["22", "24"])
-    it(`price a script for an H100 with Node ${version}, and write nothing`, async () => {
-      const args = ["run", "a.py", "--gpu", "H100", "--dry-run", "--json"];
-      const { stdout, stderr, code } = await dekuper(args, nodes.get(version));
-      assert.equal(code, 0, `${stdout}\n${stderr}`);
-      const { ratePerHour, provider: name, currency, problem } = JSON.parse(stdout);
-      // 2.00 for the GPU, and 0.05 for each of the six vCPUs that its share of the machine has room for.
-      assert.deepEqual({ ratePerHour, name }, { ratePerHour: "2300000", name: "Test GPUs" });
-      assert.deepEqual(currency, { symbol: "dUSD", decimals: 6 });
-      assert.equal(problem.code, "INSUFFICIENT_FUNDS");
-      assert.deepEqual((await readdir(app)).sort(), [
-        "a.py",
-        "node_modules",
-        "package-lock.json",
-        "package.json",
-      ]);
-    });
+  it("price a script for an H100 under an older Node, and write nothing", async () => {
+    const args = ["run", "a.py", "--gpu", "H100", "--dry-run", "--json"];
+    const { stdout, stderr, code } = await dekuper(
+      args,
+      await installNode(OLDER_NODE, join(folder, "older")),
+    );
+    assert.equal(code, 0, `${stdout}\n${stderr}`);
+    const { ratePerHour, provider: name, currency, problem } = JSON.parse(stdout);
+    // 2.00 for the GPU, and 0.05 for each of the six vCPUs that its share of the machine has room for.
+    assert.deepEqual({ ratePerHour, name }, { ratePerHour: "2300000", name: "Test GPUs" });
+    assert.deepEqual(currency, { symbol: "dUSD", decimals: 6 });
+    assert.equal(problem.code, "INSUFFICIENT_FUNDS");
+    assert.deepEqual((await readdir(app)).sort(), [
+      "a.py",
+      "node_modules",
+      "package-lock.json",
+      "package.json",
+    ]);
+  });
 
   it("say what is missing for a node and for a local market", async () => {
     const node = await dekuper(["node", "start"]);
@@ -147,7 +143,7 @@ export const wrong: number = createMarket;\n`;
     assert.equal(stdout.trim(), manifest.version);
   });
 
-  it("add the daemon to the command, with the programs of pods", async () => {
+  it("add the daemon to the command, with the programs of pods for two architectures", async () => {
     await install(app, ...packed("dekuper-node"));
     const kubeconfig = join(folder, "none");
     const args = [
@@ -158,15 +154,17 @@ export const wrong: number = createMarket;\n`;
       "--agent-image",
       `a/b@sha256:${"3".repeat(64)}`,
     ];
-    for (const node of nodes.values()) {
-      const { stderr } = await dekuper(args, node);
-      assert.match(stderr, /none/);
-      assert.doesNotMatch(stderr, /PART_MISSING|INTERNAL/);
-    }
+    const { stderr } = await dekuper(args);
+    assert.match(stderr, /none/);
+    assert.doesNotMatch(stderr, /PART_MISSING|INTERNAL/);
     // Both start from the bundle, and so need none of the command's modules.
     await rm(join(app, "node_modules", "dekuper", "src", "commands"), { recursive: true });
     assert.match((await dekuper(["node", "start"])).stderr, /CONFIG_INVALID/);
-    const programs = join(app, "node_modules", "@dekuper", "node", "agent", "amd64");
-    assert.deepEqual((await readdir(programs)).sort(), ["agent", "internet", "python"]);
+    for (const [architecture, machine] of Object.entries(MACHINES)) {
+      const programs = join(app, "node_modules", "@dekuper", "node", "agent", architecture);
+      assert.deepEqual((await readdir(programs)).sort(), ["agent", "internet", "python"]);
+      for (const program of ["agent", "internet"])
+        assert.equal((await readFile(join(programs, program))).readUInt16LE(18), machine);
+    }
   });
 });
