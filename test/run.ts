@@ -1,6 +1,8 @@
 /** Runs a tier of tests, and ends with "N passed, N failed, N skipped". */
 
 import { setMaxListeners } from "node:events";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { type ChangedPlan, planFor } from "./lib/changed-plan.ts";
 import { remainingReport } from "./lib/changed-report.ts";
@@ -10,10 +12,9 @@ import { Dependencies } from "./lib/dependencies.ts";
 import { listingOf, stalenessOf } from "./lib/listing.ts";
 import { machineResources, parallelismFor } from "./lib/parallelism.ts";
 import { Passes, passesFolder } from "./lib/passes.ts";
-import { estimateOf, parseBudget, shardOf, stalestWithin } from "./lib/portions.ts";
 import { progress } from "./lib/progress.ts";
 import { TestRecord } from "./lib/record.ts";
-import { root, type SuiteResult } from "./lib/run-suite.ts";
+import { root } from "./lib/run-suite.ts";
 import { preparationsFor, select } from "./lib/selection.ts";
 import { startBusyLoop, underStress } from "./lib/stress.ts";
 import type { Suite, Tier } from "./lib/suite.ts";
@@ -31,8 +32,7 @@ const USAGE = `npm test -- [options]
                with BASE, such as main, also near this branch's commits
   --only A,B   run these groups or suites
   --list       show when each suite passed and what it cost, and run nothing
-  --budget 40m run the stalest suites first, and stop within that time
-  --shard 1/2  run one of several parts of about equal cost
+  --stale      run the slow suites that have not passed on what they test today
   --record     write all tiers into test/record.json, not only the slow one
   --ci         add the CI tier, reuse no pass, and fail what cannot run here
   --slow       run the slow tier, as npm run test:slow does
@@ -53,8 +53,7 @@ const { values, positionals } = orExit(() =>
       changed: flag,
       only: { type: "string", multiple: true },
       list: flag,
-      budget: { type: "string" },
-      shard: { type: "string" },
+      stale: flag,
       record: flag,
       ci: flag,
       slow: flag,
@@ -67,8 +66,8 @@ const { values, positionals } = orExit(() =>
   }),
 );
 
-const record = orExit(() => new TestRecord(root, { isFull: values.full }));
-const budgetSeconds = orExit(() => (values.budget === undefined ? undefined : parseBudget(values.budget)));
+const checkout = new Checkout(root, passesFolder);
+const record = orExit(() => new TestRecord(checkout, { isFull: values.full }));
 
 if (values.help) console.log(USAGE);
 else process.exitCode = await main();
@@ -79,7 +78,11 @@ async function main(): Promise<number> {
   if (values.changed && plan === undefined) return 0;
   const only = values.only?.flatMap((names) => names.split(","));
   const selected = plan ? [...plan.tests, ...plan.checks] : orExit(() => select(suites, chooseTiers(), only));
-  const portion = orExit(() => portionOf(selected));
+  const portion = values.stale ? selected.filter((suite) => record.isStale(suite)) : selected;
+  if (portion.length === 0 && values.stale) {
+    console.log("No test ran: none of these suites is stale.");
+    return 0;
+  }
   const chosen = values.stress ? underStress(portion, Number(values.stress), Number(values.seed)) : portion;
   if (!values.list) return run(chosen, plan);
   console.log(listingOf([...preparationsFor(chosen, preparations), ...chosen], suites, record));
@@ -102,7 +105,7 @@ function orExit<T>(read: () => T): T {
 
 function chooseTiers(): Tier[] {
   if (values.ci) return values.slow ? ["quick", "ci", "slow"] : ["quick", "ci"];
-  if (!values.slow) return ["quick"];
+  if (!values.slow && !values.stale) return ["quick"];
   // Whoever names a group wants all of it that `npm test` leaves out.
   return values.only === undefined ? ["slow"] : ["ci", "slow"];
 }
@@ -111,12 +114,16 @@ function checkArguments(): void {
   const [unexpected] = positionals.slice(Number(values.changed));
   if (unexpected !== undefined)
     throw new Error(`Unexpected argument "${unexpected}". --help lists the options.`);
-  if (values.changed && (values.only || values.ci || values.slow))
+  if (values.changed && (values.only || values.ci || values.slow || values.stale))
     throw new Error(
-      "--changed chooses the suites itself, so it cannot be combined with --only, --ci or --slow.",
+      "--changed chooses the suites itself, so it cannot be combined with --only, --ci, --slow or --stale.",
     );
   if (![values.stress ?? "1", values.seed].every((text) => /^[1-9]\d{0,8}$/.test(text)))
     throw new Error("--stress and --seed take whole numbers from 1.");
+  for (const { name, subject = [] } of suites)
+    for (const path of subject)
+      if (!existsSync(join(root, path)))
+        throw new Error(`The subject of "${name}" names ${path}, which does not exist.`);
   const unassigned = unassignedFiles(suites, root).join(", ");
   if (unassigned !== "")
     throw new Error(`No suite runs ${unassigned}. Declare one in test/suites.ts or test/suites/.`);
@@ -133,7 +140,7 @@ function planChanges(): ChangedPlan | undefined {
     if (base === undefined) console.log("To include this branch's commits: npm test -- --changed main");
     return undefined;
   }
-  const dependencies = Dependencies.of(new Checkout(root, passesFolder), changes.deleted);
+  const dependencies = Dependencies.of(checkout, changes.deleted);
   if (dependencies === undefined) throw new Error("git cannot list the files of this checkout.");
   const plan = planFor(changes, suites, dependencies);
   const selected = plan.tests.flatMap(({ files = [] }) => files);
@@ -147,56 +154,13 @@ function printRemaining({ remaining }: ChangedPlan): void {
   if (remaining.length > 0) console.log(`\n${remainingReport(remaining, suites)}`);
 }
 
-function portionOf(selected: readonly Suite[]): readonly Suite[] {
-  // All shards must divide by the same costs, although each writes new ones.
-  const own =
-    values.shard === undefined
-      ? selected
-      : shardOf(selected, values.shard, new TestRecord(root, { isCommitted: true }));
-  if (own.length === 0) throw new Error(`Shard ${values.shard} is empty: there are fewer suites than parts.`);
-  if (budgetSeconds === undefined) return own;
-  const fitting = stalestWithin(own, { ...machineResources(), seconds: budgetSeconds }, record);
-  if (fitting.length === 0)
-    throw new Error(`No suite fits into ${values.budget}. Without --budget, --list shows their times.`);
-  const tooLong = own.filter(
-    (suite) => record.isStale(suite) && (record.entryOf(suite)?.wallSeconds ?? 0) > budgetSeconds,
-  );
-  if (tooLong.length > 0)
-    console.log(
-      `${wrap(`Stale, but longer than ${values.budget}: ${tooLong.map(({ name }) => name).join(", ")}.`)}\n`,
-    );
-  return fitting;
-}
-
-/** Returns what records each result, and what says at the end whether that worked. */
-function recorder(): { add(result: SuiteResult): void; note(): string | false } {
-  const wasAtCommit = record.isAtCommit();
-  let note: string | false = false;
-  return {
-    add(result) {
-      const { suite } = result;
-      if (!suites.includes(suite) || !(values.record || suite.tier === "slow")) return;
-      if (wasAtCommit && record.isAtCommit()) {
-        if (record.add(result, suites)) note ||= `Commit ${RECORD_FILE}, which now has these results.`;
-      } else
-        note = `${RECORD_FILE} takes only the results of a commit. Commit your changes, and repeat this command: passes are reused.`;
-    },
-    note: () => note,
-  };
-}
-
 /** Returns the exit code: 1 after a failure, and 130 if the user interrupted a run that had none. */
 async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number> {
   const isCi = values.ci || process.env.CI === "true";
   const interrupted = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => interrupted.abort());
   const limit = isCi && !values.slow ? AbortSignal.timeout(CI_LIMIT_MINUTES * 60_000) : undefined;
-  const secondsLeft = (): number => (budgetSeconds ?? Infinity) - performance.now() / 1000;
-  const budget =
-    budgetSeconds === undefined
-      ? undefined
-      : AbortSignal.timeout(Math.max(0, Math.floor(secondsLeft() * 1000)));
-  const signal = AbortSignal.any([interrupted.signal, limit, budget].filter((each) => each !== undefined));
+  const signal = AbortSignal.any([interrupted.signal, ...(limit ? [limit] : [])]);
   setMaxListeners(0, signal);
   if (values.full) process.env.DEKUPER_TEST_FULL = "1";
   if (values.stress) startBusyLoop();
@@ -204,7 +168,8 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
     console.log(`Ended what a killed test run left running in ${folder}.`);
 
   const { jobs, clusters } = parallelismFor();
-  const [recording, printing] = [recorder(), progress({ isVerbose: values.verbose, showsFailures: !isCi })];
+  const printing = progress({ isVerbose: values.verbose, showsFailures: !isCi });
+  let hasRecorded = false;
   console.log(HEADER);
   const results = await runSuites(chosen, {
     preparations,
@@ -215,12 +180,13 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
     clusters,
     memoryBytes: machineResources().memoryBytes,
     costOf: (suite) => record.entryOf(suite),
-    isTooLate: (suite) => !suite.prepares && estimateOf(suite, record).wallSeconds > secondsLeft(),
     signal,
     ...printing,
     onResult(result) {
       printing.onResult(result);
-      recording.add(result);
+      const { suite } = result;
+      if (suites.includes(suite) && (values.record || suite.tier === "slow") && record.add(result, suites))
+        hasRecorded = true;
     },
   });
   // A CI log is read from its end.
@@ -238,11 +204,7 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
       `The run failed: it reached its limit of ${CI_LIMIT_MINUTES} minutes with ${unfinished}.`,
     interrupted.signal.aborted &&
       `Interrupted with ${unfinished}.${isCi ? "" : " The same command resumes."}`,
-    budget &&
-      finished.length < chosen.length &&
-      !interrupted.signal.aborted &&
-      `The budget left ${unfinished}.`,
-    recording.note(),
+    hasRecorded && `Commit ${RECORD_FILE}, which now has these results.`,
     chosen.some(({ tier }) => tier === "slow") && stalenessOf(suites, record),
     `The run took ${(performance.now() / 60_000).toFixed(1)} minutes.`,
     plan?.tests.length === 0 &&

@@ -279,7 +279,6 @@ const checks: readonly Suite[] = [
   },
 ];
 
-/** The longest come first, so that short ones fill the end. */
 export const suites: readonly Suite[] = [
   ...workloadSuites,
   ...labSuites,

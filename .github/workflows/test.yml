@@ -13,9 +13,6 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    strategy:
-      fail-fast: false
-      matrix: {shard: [1/2, 2/2]}
     # The test runner stops itself before this limit, in time to report.
     timeout-minutes: 100
     env:
@@ -40,4 +37,4 @@ jobs:
             const reason = unless("chromium", "user-namespaces", "go", "gcc", "python-venv", "program:script");
             if (reason) throw new Error(`The runner ${reason}.`);
           });
-      - run: npm test -- --shard ${{ matrix.shard }}
+      - run: npm test

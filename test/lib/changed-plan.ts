@@ -53,7 +53,7 @@ export function planFor(changes: Changes, suites: readonly Suite[], dependencies
   });
   const remaining = testSuites.filter((suite) => {
     if (suite.files?.every((test) => chosen.has(test))) return false;
-    const inputs = dependencies.knownInputsOf({ ...suite, files: suite.files ?? suite.command });
+    const inputs = dependencies.testedBy(suite.tier === "slow" ? suite : { ...suite, subject: undefined });
     return changed.some((file) => inputs.has(file));
   });
   return { checks, tests, remaining };

@@ -20,6 +20,9 @@ export const isTestCode = (file: string): boolean => /^(?!contracts\/)(.*\/)?tes
 
 const isManual = (file: string): boolean => /^docs\/|^(?!examples\/).*\.md$/.test(file);
 
+/** What runs suites and drives markets. The quick and CI tiers try it with every change. */
+const isHarness = (file: string): boolean => isWithin(file, "test/kit") || isWithin(file, "test/lib");
+
 export class Dependencies {
   readonly files: ReadonlyMap<string, FileState>;
   /** The folders of the npm packages. */
@@ -71,6 +74,23 @@ export class Dependencies {
         reached.add(file);
     }
     return reached;
+  }
+
+  /**
+   * The files whose change makes a slow suite stale: its subject, and its own tests with the data, pages and scripts that they name.
+   * Without a subject, these are all its known inputs.
+   */
+  testedBy(suite: Pick<Suite, "command" | "files" | "needs" | "subject">): Set<string> {
+    const { command, files = command.filter((word) => this.files.has(word)), subject } = suite;
+    if (subject === undefined) return this.knownInputsOf({ ...suite, files });
+    const tested = new Set(files);
+    for (const file of tested)
+      for (const next of this.#directOf(file))
+        if (!this.isProduct(next) && !isHarness(next) && next !== RECORD_FILE) tested.add(next);
+    for (const path of subject)
+      for (const file of this.#filesIn(path))
+        if (isTestCode(`${path}/`) || !isTestCode(file)) tested.add(file);
+    return tested;
   }
 
   /** The test, and the modules of test code that it loads or starts. */

@@ -1,6 +1,5 @@
 /** What `--list` prints. It fits into 80 columns. */
-import { UNKNOWN_COST } from "./portions.ts";
-import { MAX_AGE, type TestRecord } from "./record.ts";
+import type { TestRecord } from "./record.ts";
 import type { Suite } from "./suite.ts";
 import { wrap } from "./summary.ts";
 
@@ -19,26 +18,14 @@ export function listingOf(chosen: readonly Suite[], declared: readonly Suite[], 
       hasFailed,
       lacking,
     } = record.entryOf(suite) ?? {};
-    // The other tiers run for every change, and are recorded only for their costs.
-    const state = hasFailed
-      ? "failed"
-      : tier === "slow" && record.isStale(suite)
-        ? lacking
-          ? "partial"
-          : "stale"
-        : "";
+    const state = hasFailed ? "failed" : record.isStale(suite) ? (lacking ? "partial" : "stale") : "";
     const row = rowOf(`  ${name}`, tier, passedAt.slice(0, 10), `${wallSeconds}`, `${cpuSeconds}`, state);
     return [...(group === suites[index - 1]?.group ? [] : [group]), prepares ? `  ${name}` : row];
   });
   const entries = suites.flatMap((suite) => record.entryOf(suite) ?? []);
   const minutes = entries.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0) / 60;
   const cost = `Recorded suites: ${entries.length}, with ${minutes.toFixed(1)} CPU minutes in all.`;
-  const guess =
-    suites.some((suite) => !suite.prepares && !record.entryOf(suite)) &&
-    `For each of the others, --budget and --shard assume ${UNKNOWN_COST.wallSeconds} s, and ${UNKNOWN_COST.cpuSeconds} CPU s.`;
-  const notes = [cost, guess, stalenessOf(declared, record)]
-    .filter((note) => note !== false)
-    .map((note) => wrap(note));
+  const notes = [cost, stalenessOf(declared, record)].map((note) => wrap(note));
   return [rowOf("group and suite", "tier", "passed", "wall s", "CPU s", ""), ...lines, "", ...notes].join(
     "\n",
   );
@@ -47,5 +34,6 @@ export function listingOf(chosen: readonly Suite[], declared: readonly Suite[], 
 export function stalenessOf(declared: readonly Suite[], record: TestRecord): string {
   const slow = declared.filter(({ tier }) => tier === "slow");
   const stale = slow.filter((suite) => record.isStale(suite));
-  return `Stale in the slow tier: ${stale.length} of ${slow.length}. A pass lasts ${MAX_AGE} commits, or until a failure.`;
+  const advice = stale.length > 0 ? " To run them: npm run test:slow -- --stale" : "";
+  return `Stale slow suites: ${stale.length} of ${slow.length}.${advice}`;
 }

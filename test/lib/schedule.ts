@@ -5,8 +5,6 @@ export interface ScheduleOptions extends Parallelism {
   readonly memoryBytes?: number;
   /** Returns what the suite took at its last pass. */
   readonly costOf?: (suite: Suite) => Cost | undefined;
-  /** A suite is dropped if this is true when its turn comes. */
-  readonly isTooLate?: (suite: Suite) => boolean;
 }
 
 /** A busy suite gets little more than this share of a core on a full machine. A higher value would admit more suites with each record. */
@@ -14,14 +12,16 @@ const BUSY_SHARE = 0.5;
 /** Even a suite that mostly waits is busy at its start. */
 const MIN_SLOT = 0.25;
 
-/** Always starts the first suite that has room. Starts no more once `signal` aborts. */
+/** Always starts the longest suite that has room, so that short ones fill the end. Starts no more once `signal` aborts. */
 export async function schedule(
   suites: readonly Suite[],
   options: ScheduleOptions,
   run: (suite: Suite) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  const waiting = [...suites];
+  // Preparations and new suites have no record, and come first.
+  const secondsOf = (suite: Suite): number => options.costOf?.(suite)?.wallSeconds ?? Number.MAX_VALUE;
+  const waiting = suites.toSorted((a, b) => secondsOf(b) - secondsOf(a));
   const running = new Map<Suite, Promise<void>>();
   const mayRun = (suite: Suite): boolean => {
     const unfinished = [...waiting, ...running.keys()];
@@ -38,7 +38,6 @@ export async function schedule(
       continue;
     }
     waiting.splice(waiting.indexOf(next), 1);
-    if (options.isTooLate?.(next)) continue;
     running.set(
       next,
       run(next).finally(() => running.delete(next)),

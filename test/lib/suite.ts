@@ -43,9 +43,9 @@ export interface Suite {
   readonly files?: readonly string[];
   /**
    * For a slow suite: the folders and files outside of the tests that it is about, such as our adapter of another program and its
-   * pin. The suite is stale once one of these or its own test code has changed.
+   * pin. The suite is stale once one of these or its own test code has changed. Without a subject, any of its inputs makes it stale.
    */
-  readonly subject?: readonly string[];
+  readonly subject?: readonly string[] | undefined;
   /** True if an earlier pass never stands in for it. */
   readonly alwaysRuns?: boolean;
   /** Set for a check that `--changed` runs. Returns the settings that differ then, or false if the changes do not concern it. */

@@ -28,8 +28,7 @@ describe("the repository", () => {
     const jobsOf = (path: string) => parse(readFileSync(join(root, path), "utf8")).jobs;
     const release = jobsOf(".github/workflows/release.yaml");
     const { test } = jobsOf(release[release.publish.needs].uses);
-    assert.match(test.steps.at(-1).run, /^npm test -- --shard .* matrix\.shard /);
-    assert.deepEqual(test.strategy.matrix.shard, ["1/2", "2/2"]);
+    assert.equal(test.steps.at(-1).run, "npm test");
   });
 });
 

@@ -1,18 +1,17 @@
 /** The record of passes, and the choices that follow from it. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { RECORD_FILE } from "../lib/checkout.ts";
+import { Checkout, RECORD_FILE } from "../lib/checkout.ts";
 import { listingOf } from "../lib/listing.ts";
 import { Passes } from "../lib/passes.ts";
-import { parseBudget, shardOf, stalestWithin } from "../lib/portions.ts";
-import { MAX_AGE, TestRecord } from "../lib/record.ts";
+import { TestRecord } from "../lib/record.ts";
 import { type ScheduleOptions, schedule } from "../lib/schedule.ts";
 import type { Suite } from "../lib/suite.ts";
-import { git, repository } from "./repository.ts";
+import { repository } from "./repository.ts";
 
 const suiteOf = (name: string): Suite => ({
   group: "some",
@@ -31,18 +30,68 @@ const costOf = (cpuSeconds: number, wallSeconds = cpuSeconds, memoryMiB = 100) =
   memoryMiB,
 });
 
+const FILES = {
+  [RECORD_FILE]: "{}",
+  "guide.md": "",
+  "sdk/package.json": "{}",
+  "sdk/saves/copy.ts": "",
+  "sdk/saves/test/copy.test.ts": "",
+  "sdk/prices.ts": "",
+  "test/kit/market.ts": "",
+  "test/saves/helper.ts": 'new URL("../../guide.md", import.meta.url);',
+  "test/saves/a.test.ts": 'import "./helper.ts"; import "../kit/market.ts"; import "../../sdk/prices.ts";',
+};
+
 function checkout() {
-  const root = repository({ [RECORD_FILE]: "{}", "code.ts": "" });
-  git(root, "add", ".");
-  git(root, "commit", "--message=first");
+  const root = repository(FILES);
+  const open = (options = {}) => new TestRecord(new Checkout(root, scratchFolder()), options);
   return {
     root,
-    open: () => new TestRecord(root),
-    commit: () => git(root, "commit", "--all", "--allow-empty", "--message=next"),
+    open,
+    edit: (file: string, text = "// edited") => writeFileSync(join(root, file), text),
     pass: (suite: Suite, seconds = 60) =>
-      new TestRecord(root).add({ suite, state: "passed", cost: costOf(seconds) }, all),
+      open().add({ suite, state: "passed", cost: costOf(seconds) }, [...new Set([...all, suite])]),
   };
 }
+
+describe("a slow suite with a subject", () => {
+  const saves = { ...suiteOf("saves"), files: ["test/saves/a.test.ts"], subject: ["sdk/saves"] };
+
+  for (const [file, isStale] of [
+    ["sdk/saves/copy.ts", true],
+    ["sdk/saves/new.ts", true],
+    ["test/saves/a.test.ts", true],
+    ["test/saves/helper.ts", true],
+    ["guide.md", true],
+    ["sdk/prices.ts", false],
+    ["sdk/saves/test/copy.test.ts", false],
+    ["test/kit/market.ts", false],
+  ] as const) {
+    it(`${isStale ? "is stale" : "stays fresh"} after an edit of ${file}`, () => {
+      const { open, pass, edit } = checkout();
+      pass(saves);
+      edit(file);
+      assert.equal(open().isStale(saves), isStale);
+    });
+  }
+
+  it("is stale while a file is deleted, and fresh once it is restored", () => {
+    const { root, open, pass, edit } = checkout();
+    pass(saves);
+    rmSync(join(root, "sdk/saves/copy.ts"));
+    assert.ok(open().isStale(saves));
+    edit("sdk/saves/copy.ts", "");
+    assert.ok(!open().isStale(saves));
+  });
+
+  it("is not recorded if its subject changed while it ran", () => {
+    const { open, edit } = checkout();
+    const record = open();
+    edit("sdk/saves/copy.ts");
+    assert.equal(record.add({ suite: saves, state: "passed", cost: costOf(1) }, [saves]), false);
+    assert.equal(open().entryOf(saves), undefined);
+  });
+});
 
 describe("the record", () => {
   it("has only the latest pass of each declared suite, also from two runs at once", () => {
@@ -55,31 +104,30 @@ describe("the record", () => {
       all.map((suite) => open().entryOf(suite)?.cpuSeconds),
       [7, 60, undefined, undefined],
     );
-    assert.equal(readFileSync(join(root, RECORD_FILE), "utf8").match(/"commit":"[0-9a-f]{8}"/g)?.length, 2);
+    assert.equal(readFileSync(join(root, RECORD_FILE), "utf8").match(/"digest":"[0-9a-f]{12}"/g)?.length, 2);
   });
 
-  it("lists a suite as stale after many commits, after a failure, and before its first pass", () => {
-    const { open, pass, commit } = checkout();
+  it("lists a market's suite without a subject as stale after any change, a failure, and before its first pass", () => {
+    const { open, pass, edit } = checkout();
     pass(a);
-    commit();
+    edit("sdk/prices.ts");
     pass(b);
-    for (let count = 0; count < MAX_AGE; count++) commit();
     pass(c);
     open().add({ suite: c, state: "failed" }, all);
     assert.match(
       listingOf(all, all, open()),
-      /a +slow +\d{4}-\S+ +60 +60 +stale\n +b .* 60\n +c .* failed\n +d +slow +never +stale\n\n.*3\.0 CPU minutes.*\n.*assume.*\n.*3 of 4/,
+      /a +slow +\d{4}-\S+ +60 +60 +stale\n +b .* 60\n +c .* failed\n +d +slow +never +stale\n\n.*3\.0 CPU minutes.*\n.*3 of 4.*--stale/,
     );
   });
 
   it("takes no pass for fresh whose tests lacked a program, and keeps full sizes apart", () => {
-    const { root, open, pass } = checkout();
+    const { open, pass } = checkout();
     const skipped = (reason: string) => [{ name: "x", state: "skipped", seconds: 0, reason } as const];
     open().add({ suite: a, state: "passed", cost: costOf(1), tests: skipped("needs gcc") }, all);
     open().add({ suite: b, state: "passed", cost: costOf(1), tests: skipped("only with --full") }, all);
     assert.deepEqual([open().isStale(a), open().isStale(b)], [true, false]);
     assert.match(listingOf([a], all, open()), / a .* partial\n/);
-    const full = () => new TestRecord(root, { isFull: true });
+    const full = () => open({ isFull: true });
     assert.ok(full().isStale(b));
     full().add({ suite: b, state: "passed", cost: costOf(900) }, all);
     pass(c);
@@ -87,51 +135,19 @@ describe("the record", () => {
     assert.match(open().entryOf(c)?.processor ?? "", /^\d+ x \S/);
   });
 
-  it("is no change or input itself, but an edit or another commit is", () => {
-    const { root, open, pass, commit } = checkout();
-    const [record, passes] = [open(), new Passes(scratchFolder(), root)];
+  it("is no input itself", () => {
+    const { root, pass } = checkout();
+    const passes = new Passes(scratchFolder(), root);
     const digest = passes.digestOf(a) ?? assert.fail();
     pass(a);
-    assert.deepEqual([record.isAtCommit(), passes.digestOf(a)], [true, digest]);
-    writeFileSync(join(root, "code.ts"), "1");
-    assert.equal(record.isAtCommit(), false);
-    commit();
-    assert.deepEqual([record.isAtCommit(), open().isAtCommit()], [false, true]);
+    assert.equal(passes.digestOf(a), digest);
   });
 
   it("names itself if a merge has damaged it", () => {
-    assert.throws(() => new TestRecord(scratchFolder({ [RECORD_FILE]: "<<<" })), /record\.json is damaged/);
+    const { open, edit } = checkout();
+    edit(RECORD_FILE, "<<<");
+    assert.throws(open, /record\.json is damaged/);
   });
-});
-
-it("a budget takes the stalest suites that can end in time", () => {
-  const { open, pass, commit } = checkout();
-  for (const [suite, seconds] of [
-    [c, 900],
-    [b, 300],
-    [a, 300],
-  ] as const) {
-    pass(suite, seconds);
-    commit();
-  }
-  const within = (time: string, cores: number) =>
-    namesOf(stalestWithin(all, { seconds: parseBudget(time), cores }, open()));
-  assert.deepEqual(
-    [within("1h", 2), within("10m", 2), within("15m", 0.5), within("30s", 2)],
-    ["dcba", "dba", "dc", ""],
-  );
-  for (const text of ["", "40", "0m", "soon"]) assert.throws(() => parseBudget(text), /such as 40m/);
-});
-
-it("shards have each suite once and about the same cost, even after one of them has run", () => {
-  const { root, pass, commit } = checkout();
-  for (const suite of all) pass(suite, suite === c ? 90 : 30);
-  commit();
-  const shard = (text: string) => namesOf(shardOf(all, text, new TestRecord(root, { isCommitted: true })));
-  assert.equal(shard("1/2"), "c");
-  pass(c, 1);
-  assert.equal(shard("2/2"), "abd");
-  for (const text of ["0/2", "3/2", "1", "1/0"]) assert.throws(() => shard(text), /such as 1\/2/);
 });
 
 describe("the suites that start together", () => {
@@ -155,7 +171,13 @@ describe("the suites that start together", () => {
     assert.deepEqual([await firstOf(large(b)), await firstOf(large(a))], ["ac", "a"]);
   });
 
-  it("exclude one that would end too late", async () => {
-    assert.equal(await firstOf({ isTooLate: (suite) => suite === a }), "bc");
+  it("are the longest, and those that have never run", async () => {
+    const seconds = new Map([
+      [a, 10],
+      [b, 20],
+      [d, 30],
+    ]);
+    const costs = (suite: Suite) => (suite === c ? undefined : costOf(seconds.get(suite) ?? 0));
+    assert.equal(await firstOf({ costOf: costs }), "cd");
   });
 });
