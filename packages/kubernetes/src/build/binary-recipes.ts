@@ -37,7 +37,7 @@ export const CONTAINERD_RECIPE: BinaryRecipe = {
   ],
   tags: "no_btrfs no_zfs no_devmapper no_tracing nri_no_wasm",
   compilesFast: true,
-  variables: [`${CONTAINERD}/version.Version=v2.4.2`],
+  variables: [`${CONTAINERD}/version.Version=v2.4.4`],
   cgo: false,
   programs: ["containerd", "containerd-shim-runc-v2", "ctr"],
   links: [],
@@ -64,11 +64,12 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
     packages: ["."],
     tags: "",
     variables: [COMPONENT_VERSION, CLIENT_VERSION].flatMap((path) => [
-      `${path}.gitVersion=v1.37.2`,
+      `${path}.gitVersion=v1.38.0`,
       `${path}.gitMajor=1`,
-      `${path}.gitMinor=37`,
+      `${path}.gitMinor=38`,
     ]),
     cgo: false,
+    compilesFast: true,
     isHuge: true,
     programs: ["dekuper-kubernetes"],
     links: [
