@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { Run } from "../../packages/client/src/model/run.ts";
-import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
+import { followGuide } from "../end-to-end/guides.ts";
 import { killWorker } from "../kit/faults.ts";
-import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { consumerAt, type testByCommand } from "./by-command.ts";
 import { INDEX } from "./mirrors.ts";
 
-/** Two trainings share two cores with others. Their threads would spend most of the time in waiting for each other. */
+/** The training shares two cores with others. Its threads would spend most of the time in waiting for each other. */
 const VARIABLES = [`UV_DEFAULT_INDEX=${INDEX}`, "OMP_NUM_THREADS=1"];
 const ENV_FLAGS = VARIABLES.flatMap((variable) => ["--env", variable]);
 
@@ -19,31 +18,25 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
   const { state } = network;
   const aConsumer = async (name: string) => {
     const env = { DEKUPER_TASK_FLAGS: JSON.stringify({ env: VARIABLES }) };
+    mkdirSync(state.path(name));
     const user = (await consumerAt(network, servers)).user.with({ env, project: state.path(name) });
     return { env: user.env, cwd: user.project, dekuper: (...args: string[]) => user.start(...args, "--yes") };
   };
 
-  it("tunes a real model as the README says, then again from the cache and over the loss of its pod", async () => {
-    const { env, cwd, dekuper } = await aConsumer("tuning");
-    const DEKUPER_TASK_FLAGS = JSON.stringify({ env: [...VARIABLES, ...sized(["STEPS=10"], [])] });
-    await runLines(readmeExamples().fineTune, cwd, { ...env, DEKUPER_TASK_FLAGS });
-    const [first = ""] = globSync("fine-tune-*", { cwd });
-    const logIn = (folder: string) => readFileSync(join(cwd, folder, "log"), "utf8");
-    assert.match(logIn(first), /^Installed \d+ packages/m);
-
-    assert.ok(existsSync(join(cwd, first, "output/adapter/adapter_model.safetensors")));
-
-    const flags = [...ENV_FLAGS, "--env", "STEPS=100000", "--to", "again"];
-    const again = dekuper("run", "examples/fine-tune/task.yaml", ...flags);
-    const saved = () => globSync("again/output/checkpoints/*/trainer_state.json", { cwd }).length > 0;
-    await until("a checkpoint is here", () => saved() || again.child.exitCode !== null);
+  it("tunes a real model with examples/fine-tune, over the loss of its pod", async () => {
+    const { cwd, dekuper } = await aConsumer("tuning");
+    cpSync(join(import.meta.dirname, "../../examples/fine-tune"), cwd, { recursive: true });
+    const flags = [...ENV_FLAGS, "--env", "STEPS=100000", "--to", "got"];
+    const run = dekuper("run", "task.yaml", ...flags);
+    const saved = () => globSync("got/output/checkpoints/*/trainer_state.json", { cwd }).length > 0;
+    await until("a checkpoint is here", () => saved() || run.child.exitCode !== null);
     const [{ taskId, leases }] = JSON.parse(await dekuper("list", "--json").output());
     await killWorker(network, { taskId, leases: [{ ...leases[0], workers: 1 }] } as unknown as Run, 0);
-    await again.until(/resuming from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
+    await run.until(/resuming from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
     await dekuper("stop", "fine-tune").output();
-    await again.ended;
-    const log = again.stdout();
-    assert.doesNotMatch(log, /^Installing packages/m);
+    await run.ended;
+    const log = run.stdout();
+    assert.match(log, /^Installed \d+ packages/m);
     const [before = [], after = []] = log
       .split(/^resuming from checkpoints\/checkpoint-\d+$/m)
       .map((text) => [...text.matchAll(/^\{'loss': '([\d.]+)'/gm)].map(([, loss]) => Number(loss)));

@@ -23,17 +23,21 @@ const names = { ...Object.fromEntries(SITES.map((name) => [name, SITE])), "inner
 
 const ip = (commands: string) => execFileSync("ip", ["-batch", "-"], { input: commands });
 
-/** Starts this program again in a network namespace, where it can give public addresses to its own servers. */
-export async function enterOwnNetwork(): Promise<void> {
-  await enterNewNetwork(async () => {
-    // These need the real Internet, the first time.
-    const cache = { cacheDir: defaultCacheDir(), onProgress: () => undefined };
-    await ensureBinaries(cache);
-    await buildAgent(cache.cacheDir, cache.onProgress);
-    for (const name of ["busybox", "torch"] as const) await ensureImage(name, cache);
-    installS3();
-    await installRegistry();
-  });
+async function downloadForRealPods(): Promise<void> {
+  const cache = { cacheDir: defaultCacheDir(), onProgress: () => undefined };
+  await ensureBinaries(cache);
+  await buildAgent(cache.cacheDir, cache.onProgress);
+  for (const name of ["busybox", "torch"] as const) await ensureImage(name, cache);
+  installS3();
+  await installRegistry();
+}
+
+/**
+ * Starts this program again in a network namespace, where it can give public addresses to its own servers. `download` runs before, with
+ * the real Internet.
+ */
+export async function enterOwnNetwork(download: () => Promise<unknown> = downloadForRealPods): Promise<void> {
+  await enterNewNetwork(download);
   const resolver = getServers().find(isIPv4) ?? "127.0.0.1";
   // The default route leads nowhere. Without one, the provider would offer no Internet.
   ip(`link set lo up

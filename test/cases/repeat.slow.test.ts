@@ -2,17 +2,21 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { prepareLightCluster } from "../../devnet/light/src/prepare.ts";
+import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { enterOwnNetwork } from "./own-internet.ts";
 import { MIRROR, startMirror } from "./private-mirror.ts";
 
-await enterOwnNetwork();
+const light = { cacheDir: defaultCacheDir(), isolation: "namespaces", onFallback: assert.fail } as const;
+await enterOwnNetwork(() => prepareLightCluster({ ...light, images: ["torch"] }));
 const wheels = scratchFolder();
 await using stack = new AsyncDisposableStack();
 const mirror = stack.use(await startMirror(wheels));
 const network = stack.use(
-  await TestMarket.open({ providers: 2, images: ["busybox", "torch"], hosts: mirror.hosts }),
+  await TestMarket.open({ mode: "light", providers: 2, images: ["torch"], hosts: mirror.hosts }),
 );
 const opened = stack.move();
 
@@ -31,11 +35,8 @@ function publish(name: string, version: string, requires: readonly string[] = []
   execFileSync("python3", ["-m", "zipfile", "-c", wheel, `${name}.py`, info], { cwd });
 }
 
-const trainingWith = (name: string): string => `import torch, ${name}, ${name}base
-torch.manual_seed(int(float(${name}.VALUE) + float(${name}base.VALUE)))
-model = torch.nn.Linear(4, 1)
-model(torch.randn(8, 4)).square().mean().backward()
-open("model.txt", "w").write(f"{${name}.VALUE} {${name}base.VALUE} {model.weight.grad.tolist()}")`;
+const trainingWith = (name: string): string => `import ${name}, ${name}base
+open("model.txt", "w").write(f"{${name}.VALUE} {${name}base.VALUE}")`;
 
 const small = ["--cpu", "1", "--memory", "1Gi", "--storage", "2Gi", "--duration", "10m"];
 const index = ["PIP_INDEX_URL", "UV_DEFAULT_INDEX"].flatMap((name) => ["--env", `${name}=${mirror.index}`]);
@@ -76,9 +77,9 @@ describe("a repeat after its project was edited and its packages have newer vers
       publish(name, "1.0", [`${name}base`]);
       user.write({ ...files, "train.py": trainingWith(name) });
       await user.run("run", "--name", name, "--to", "first", ...small, ...index, ...at(0), ...args);
-      assert.match(user.read("first/output/model.txt"), /^1\.0 1\.0 \[\[/);
+      assert.equal(user.read("first/output/model.txt"), "1.0 1.0");
       assert.match(
-        await user.run("show", name),
+        await outputHere(user, "show", name),
         new RegExp(`installed +${name} 1\\.0\\n +${name}base 1\\.0\\n`),
       );
 
@@ -91,7 +92,7 @@ describe("a repeat after its project was edited and its packages have newer vers
 
       if (name !== "requirements") return;
       await user.run("repeat", name, "--rebuild", "--name", "newest", "--to", "third", ...at(1));
-      assert.match(user.read("third/output/model.txt"), /^2\.0 2\.0 /);
-      assert.match(await user.run("show", name, "newest"), /^package requirements +1\.0 +2\.0$/m);
+      assert.equal(user.read("third/output/model.txt"), "2.0 2.0");
+      assert.match(await outputHere(user, "show", name, "newest"), /^package requirements +1\.0 +2\.0$/m);
     });
 });

@@ -22,21 +22,19 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
   const { state } = network;
   const aConsumer = () => consumerAt(network, servers);
 
-  it("runs a script of a fresh clone: installs its requirements, and has threads for its vCPUs", async () => {
+  it("runs a script of a fresh clone: installs its requirements only once, and has threads for its vCPUs", async () => {
     const { user } = await aConsumer();
     const folder = state.path("clone");
     cpSync(join(import.meta.dirname, "fresh-clone"), folder, { recursive: true });
     execFileSync("python3", ["make_wheels.py"], { cwd: folder });
-    const run = user.start(
-      "run",
-      join(folder, "train.py"),
-      "--yes",
-      "--env",
-      "LR=3e-4",
-      "--to",
-      state.path("cloned"),
-    );
-    assert.match(await run.output(), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
+    for (const [to, setup] of Object.entries({
+      first: /^Installed \d/m,
+      second: /^Restored the installed/m,
+    })) {
+      const log = await user.run("run", join(folder, "train.py"), "--env", "LR=3e-4", "--to", state.path(to));
+      assert.match(log, setup);
+      assert.match(log, /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
+    }
   });
 
   it("follows the guide on the next run", async () => {

@@ -12,7 +12,7 @@ type Env = Readonly<Record<string, string>>;
 const manual = join(root, "docs");
 /** The numbered guides, which a reader follows in one folder. Like all pages here, they are named by their path in `docs/`. */
 export const tutorial: readonly string[] = ["start/first-run.md", "start/several-gpus.md", "start/resume.md"];
-/** Guides that train on real pods for minutes. */
+/** Longer guides, which `readme.slow.test.ts` follows. */
 export const slowGuides: readonly string[] = ["guides/data.md", "guides/sweeps.md"];
 /** Short guides that `command.slow.test.ts` follows on real pods. */
 export const quickGuides: readonly string[] = ["guides/costs.md", "guides/troubleshooting.md"];
@@ -54,7 +54,7 @@ export function blocksOf(path: string): Block[] {
   );
 }
 
-/** Returns the README's examples. `start.test.ts` runs the first, `test/cases` the second, and `readme.slow.test.ts` the third. Its other blocks are excerpts of the manual. */
+/** Returns the README's examples. `start.test.ts` runs the first, `test/light/guides.slow.test.ts` the second, and `readme.slow.test.ts` the third. Its other blocks are excerpts of the manual. */
 export function readmeExamples(): Record<"localMarket" | "fineTune" | "ownRepository", string> {
   const quoted = ["guides/roles.md", "guides/stuck-runs.md", "guides/sweeps.md", "providers/lab.md"]
     .map((page) => readFileSync(join(manual, page), "utf8"))

@@ -1,13 +1,16 @@
+/** `examples/train-across` on a light market. `test/libraries/frameworks.slow.test.ts` runs it on real pods. */
 import assert from "node:assert/strict";
 import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { it } from "node:test";
+import { after, it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { isFull, sized } from "../kit/sizes.ts";
-import { root } from "../lib/run-suite.ts";
+import { whyMissing } from "../releases/history.ts";
+import { installRelease } from "../releases/install.ts";
+import { firstRelease } from "../releases/releases.ts";
 
 const STEPS = sized(1_800, 9_000);
 /** Slows the steps down. The last ones crawl until /tmp/.dekuper-go exists, so that no machine finishes before both providers are replaced. */
@@ -15,10 +18,24 @@ const PAUSE = `__import__("time").sleep(0.05 if scheduler.last_epoch < ${sized(6
 /** Only a long run comes so close to an undisturbed one. */
 const GOAL = sized("learns", "reaches the loss of an undisturbed run within 2 %");
 
+const network = await TestMarket.open({ mode: "light", providers: 4, images: ["torch"] });
+after(() => network[Symbol.asyncDispose]());
+
+it("a copy from the first release, with its own outer optimizer, still trains one model", {
+  skip: await whyMissing(firstRelease),
+}, async () => {
+  const example = join(await installRelease(firstRelease), "examples/train-across");
+  const { log, output } = await network.result(await network.startExample(example, { workers: 2 }));
+  const losses = ["metrics.jsonl", "worker-1/metrics.jsonl"].map(
+    (path) => JSON.parse(output.get(path)?.trim().split("\n").at(-1) ?? "{}").loss,
+  );
+  assert.deepEqual(losses, [losses[0], losses[0]], log);
+  assert.ok(Number(losses[0]) < 2.7, log);
+});
+
 it(`one model at three providers, of which one drains and one dies, ${GOAL}`, async (context) => {
-  await using network = await TestMarket.open({ providers: 4, images: ["busybox", "torch"] });
   const from = network.state.path("example");
-  await cp(join(root, "examples/train-across"), from, { recursive: true });
+  await cp(join(import.meta.dirname, "../../examples/train-across"), from, { recursive: true });
   const script = await readFile(join(from, "train.py"), "utf8");
   await writeFile(join(from, "train.py"), script.replace("    optimizer.step()\n", `$&    ${PAUSE}\n`));
   const file = await readTaskFile(join(from, "task.yaml"));

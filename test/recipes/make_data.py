@@ -7,7 +7,6 @@ The texts are docstrings of Python's standard library (PSF licence). The images 
 import ast
 import csv
 import gzip
-import json
 import random
 import sysconfig
 from importlib.util import find_spec
@@ -18,16 +17,16 @@ from PIL import Image
 random.seed(1)
 
 
-def summaries(package: str, count: int) -> list[tuple[str, str]]:
-    """Samples the first sentences of functions' docstrings, with the functions' names. None names its package."""
-    found = {}
+def summaries(package: str, count: int) -> list[str]:
+    """Samples the first sentences of functions' docstrings. None names its package."""
+    found = set()
     for path in sorted(Path(sysconfig.get_path("stdlib"), package).glob("*.py")):
         for node in ast.walk(ast.parse(path.read_bytes())):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 line = (ast.get_docstring(node) or "").split("\n")[0]
                 if line.endswith(".") and len(line) > 25 and package not in line.lower():
-                    found[line] = node.name
-    return random.sample(sorted(found.items()), count)
+                    found.add(line)
+    return random.sample(sorted(found), count)
 
 
 # A spreadsheet would take these labels for a number, a missing value and a formula.
@@ -35,14 +34,7 @@ TEAMS = {"email": "007", "asyncio": "NA", "tkinter": "=1+1"}
 with open("tickets.csv", "w", encoding="utf-8-sig", newline="") as file:
     table = csv.writer(file, delimiter=";")
     table.writerows([["Tickets", ""], [], ["Subject", "Team"], ["No team", ""], ["Parse a header. " * 30, "007"]])
-    table.writerows([text, team] for package, team in TEAMS.items() for text, _ in summaries(package, 80))
-
-with open("support.jsonl", "w") as file:
-    for text, name in summaries("asyncio", 40):
-        turns = [("user", f"What does {name}() do?"), ("assistant", text)]
-        print(json.dumps({"messages": [{"role": role, "content": said} for role, said in turns]}), file=file)
-
-Path("notes.txt").write_text("".join(f"{text}\n" for text, _ in summaries("tkinter", 50)))
+    table.writerows([text, team] for package, team in TEAMS.items() for text in summaries(package, 80))
 
 with gzip.open(Path(find_spec("sklearn").origin).parent / "datasets/data/digits.csv.gz", "rt") as file:
     digits = [row for row in csv.reader(file) if row[-1] in "047"]

@@ -1,4 +1,4 @@
-/** A Python with the recipes' packages, on top of the light market's torch. It knows nothing of Dekuper. */
+/** A Python with the packages of the recipes and of the trainers' tests, on top of the light market's torch. It knows nothing of Dekuper. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -12,6 +12,7 @@ const run = promisify(execFile);
 const REQUIREMENTS = [
   join(import.meta.dirname, "../../packages/python/recipes/requirements.txt"),
   join(import.meta.dirname, "../../packages/python/recipes/requirements-4bit.txt"),
+  join(import.meta.dirname, "../../packages/python/recipes/requirements-gguf.txt"),
   join(import.meta.dirname, "requirements.txt"),
 ];
 

@@ -9,7 +9,7 @@ import shutil
 import sys
 import tempfile
 import unittest
-from io import BytesIO
+from io import BytesIO, StringIO
 from pathlib import Path
 
 import torch
@@ -231,6 +231,25 @@ class Chat(Case):
         self.finish(task, BITS="16", EPOCHS="1")
         self.assertNotEqual(task.report["scores"]["before"], quantized)
 
+    def test_sample_answers_outlast_a_stop_outside_of_the_checkpoints(self):
+        task = self.chat(chats(40, 1), LEARNING_RATE="0.01")
+        self.stop(task, 3)
+        self.finish(task)
+        answers = [sample["before"] for sample in json.loads((task.folder / "samples.json").read_text())]
+        self.assertTrue(all(answers), answers)
+        for path in task.folder.glob("checkpoints/**/*.json"):
+            self.assertNotIn(json.dumps(answers[0]), path.read_text(), path)
+
+    def test_plain_text_is_learned_and_the_printed_lines_continue_it(self):
+        train, test = ([{"text": row["text"]} for row in texts(count, seed)] for count, seed in ((40, 1), (6, 2)))
+        task = Task(self.folder / "task", "chat.py", save_model(self.folder / "llama", "llama"), train, test)
+        self.finish(task, LEARNING_RATE="0.01")
+        self.assertEqual((task.report["kind"], task.report["verdict"]), ("text", "improved"))
+        (task.folder / "usage.py").write_text(os.environ["TEXT_USAGE"])
+        with contextlib.chdir(task.folder / "output/model"), contextlib.redirect_stdout(StringIO()) as printed:
+            runpy.run_path(str(task.folder / "usage.py"))
+        self.assertRegex(printed.getvalue(), "'generated_text': .The.")
+
     def test_a_template_that_refuses_the_rows_fails_before_the_weights_are_read(self):
         task = self.chat([*chats(20, 1), conversation("q", "A", system="s")], NO_SYSTEM, LEARNING_RATE="0.01")
         (self.folder / "llama/model.safetensors").unlink()
@@ -408,7 +427,8 @@ class Export(Case):
         self.assertEqual(json.loads((task.folder / "output/export/config.json").read_text())["dtype"], "float32")
         code, log, report = task.export(before=with_limit_on_the_loss(0))
         self.assertEqual((code, report["verdict"]), (1, "different"), log)
-        self.assertTrue((task.folder / "output/export/model.safetensors").exists())
+        exported = {path.name for path in task.folder.glob("output/export/*")}
+        self.assertLess({"README.md", "config.json", "model.safetensors", "chat_template.jinja"}, exported)
 
     def test_an_adapter_of_four_bits_is_merged_into_the_weights_that_it_was_trained_on(self):
         code, log, _ = self.tuned(BITS="4").export(before=with_limit_on_the_loss(0.005))

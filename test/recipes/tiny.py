@@ -1,6 +1,7 @@
 """Tiny random models, and a way to run a recipe's script on them in a second or two."""
 
 import copy
+import gc
 import json
 import os
 import runpy
@@ -53,6 +54,7 @@ class Task:
         self.folder, self.script = Path(folder), script
         labels = sorted({row["label"] for row in train if "label" in row})
         kind = "labelled-images" if "image" in train[0] else "labelled-text" if labels else "chat"
+        kind = "text" if list(train[0]) == ["text"] else kind
         manifest = {"version": 1, "kind": kind, "labels": labels, "skipped": 0, "distinctHeldOut": len(test)}
         (self.folder / "data").mkdir(parents=True)
         (self.folder / "data/dataset.json").write_text(json.dumps(manifest))
@@ -88,6 +90,7 @@ class Task:
         with socket.create_server(("127.0.0.1", 0)) as server:
             port = server.getsockname()[1]
         with tempfile.TemporaryFile("a+") as log:
+            gc.freeze()  # Otherwise each fork scans, and so copies, all objects of the imports.
             pids = []
             for rank in range(processes):
                 group = {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": processes, "LOCAL_WORLD_SIZE": processes}

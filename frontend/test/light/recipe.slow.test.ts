@@ -58,73 +58,20 @@ const backedUpBytes = (page: Page): Promise<number> =>
 const untilBackedUp = (page: Page, moreThanBytes: number): Promise<unknown> =>
   until("the backup of a checkpoint", async () => (await backedUpBytes(page)) > moreThanBytes);
 
-it("a default run on the sample outlasts its first backup without a warning, labels a new file, and is trained further", (t) =>
-  visit(async (page, user) => {
+it("the sample gets a default model, a price and the size of its backup", () =>
+  visit(async (page) => {
     await page.goto(url);
-    await page.evaluate(WATCH_ALARMS);
     await page.getByRole("link", { name: "Start a run" }).click();
     await button(page, "Use the sample").click();
     await page.getByText(/^Roughly [\d.]+ dUSD to [\d.]+ dUSD, for \d+m to/).waitFor();
     await page.getByText(/your browser backs up the run's checkpoint, of up to about \d+ MB/).waitFor();
     await page.getByRole("button", { name: /all-MiniLM-L6-v2/, pressed: true }).waitFor();
-    await looksRight(page, "sample-plan");
-    // So few rows may be trained before the backup is whole, so the command waits at its end.
-    const { command } = await draftTaskOf(page);
-    await setTaskFields(page, { command: `${command} && ${HOLD}` });
-    await runDraft(page);
-
-    await untilRunning(page);
-    // The recipe commits a few small files before its first checkpoint.
-    await untilBackedUp(page, MODEL_BYTES);
-    t.diagnostic(`the backup has ${Math.round((await backedUpBytes(page)) / 2 ** 20)} MiB`);
-    await page.getByText(/the newest copy is on this machine, from step/).waitFor();
-    await looksRight(page, "sample-running");
-    await user.release(page.url().slice(-66));
-    assert.equal(await endOfRun(page), "Succeeded");
-    await page
-      .getByRole("region", { name: "Model" })
-      .getByRole("figure", { name: "Accuracy", exact: true })
-      .waitFor();
-    await until("the backup is deleted", async () => (await backedUpBytes(page)) === 0);
-
-    const tuneUrl = page.url();
-    const labelled = { "I was charged twice this month": "Billing", "My parcel has not arrived": "Delivery" };
-    assert.deepEqual(await labelNewFile(page, labelled), Object.values(labelled));
-    // The only warning is about the formulas that this file has on purpose.
-    assert.deepEqual(await page.evaluate("[...alarms]"), [
-      "In the CSV file, an apostrophe keeps 2 cells from becoming a formula. The JSONL file has the exact values.",
-    ]);
-
-    await page.goto(tuneUrl);
-    await button(page, "Train it on more data").click();
-    await page.getByText("The training continues the model of").waitFor();
-    const months = [
-      "January",
-      "February",
-      "March",
-      "April",
-      "May",
-      "June",
-      "July",
-      "August",
-      "October",
-      "December",
-    ];
-    const more = months.flatMap((month) => [
-      `I was charged twice in ${month},Billing`,
-      `My parcel of ${month} is late,Delivery`,
-    ]);
-    await addData(page, "more.csv", ["text,label", ...more].join("\n"));
     await button(page, RUN).click({ trial: true });
-    await runDraft(page);
-    assert.equal(await endOfRun(page), "Succeeded");
-    // A new head would guess.
-    const accuracy = page.getByRole("figure", { name: "Accuracy", exact: true });
-    assert.equal(await accuracy.locator("[data-stage=before] dd").innerText(), "100.0%");
+    await looksRight(page, "sample-plan");
   }));
 
-it("a spreadsheet's CSV becomes a classifier that beats the majority label, without typed code", (t) =>
-  visit(async (page) => {
+it("a spreadsheet's CSV becomes a classifier across a move and a backup, without a warning, and labels a new file", (t) =>
+  visit(async (page, user) => {
     const csv = join(scratchFolder(), "tickets.csv");
     writeFileSync(csv, readFileSync(new URL("tickets.csv", import.meta.url)));
     const panel = dataPanelOf(page);
@@ -138,6 +85,8 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
     await button(page, RUN).click({ trial: true });
     await looksRight(page, "recipe-plan");
     const ordered = await draftTaskOf(page);
+    // So few rows may be trained before the backup is whole, so the command waits at its end.
+    await setTaskFields(page, { command: `${ordered.command} && ${HOLD}` });
 
     writeFileSync(csv, "Subject;Team\nA later edit;Nobody\n");
     await runDraft(page);
@@ -151,7 +100,16 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
       .getByText(/The run has moved from/)
       .first()
       .waitFor();
+    await page.evaluate(WATCH_ALARMS);
+    await untilRunning(page);
+    // The recipe commits a few small files before its first checkpoint.
+    await untilBackedUp(page, MODEL_BYTES);
+    t.diagnostic(`the backup has ${Math.round((await backedUpBytes(page)) / 2 ** 20)} MiB`);
+    await page.getByText(/the newest copy is on this machine, from step/).waitFor();
+    await looksRight(page, "recipe-running");
+    await user.release(page.url().slice(-66));
     assert.equal(await endOfRun(page), "Succeeded");
+    await until("the backup is deleted", async () => (await backedUpBytes(page)) === 0);
 
     const model = page.getByRole("region", { name: "Model" });
     await model.getByText("86 rows trained on, 24 held out, 0 truncated, 1 skipped").waitFor();
@@ -187,6 +145,15 @@ it("a spreadsheet's CSV becomes a classifier that beats the majority label, with
       [true, true, false],
     );
 
+    const tuneUrl = page.url();
+    const labelled = { "I was charged twice this month": "Billing", "My parcel has not arrived": "Delivery" };
+    assert.deepEqual(await labelNewFile(page, labelled), Object.values(labelled));
+    // The only warning is about the formulas that this file has on purpose.
+    assert.deepEqual(await page.evaluate("[...alarms]"), [
+      "In the CSV file, an apostrophe keeps 2 cells from becoming a formula. The JSONL file has the exact values.",
+    ]);
+
+    await page.goto(tuneUrl);
     await button(page, "Run again").click();
     await panel.getByText("This run reuses the checked rows of tickets.csv").waitFor();
     await button(page, RUN).click({ trial: true });

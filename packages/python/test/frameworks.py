@@ -1,4 +1,4 @@
-"""Tests the Trainer and Lightning callbacks against the real libraries, which requirements.txt lists."""
+"""Tests the Trainer and Lightning callbacks against the real libraries."""
 
 import os
 import signal

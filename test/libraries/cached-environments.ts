@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
 import { mirrorForTasks } from "@dekuper/kubernetes";
@@ -13,7 +13,7 @@ import {
   withSetupAdditions,
 } from "../../packages/project/src/inference/packages/additions.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runInImage, unpackImage } from "./packages/image-root.ts";
+import { runInImage } from "./image-root.ts";
 
 interface Step {
   /** Shell code that changes the user's files before the upload. */
@@ -39,7 +39,6 @@ const pyproject = (name: string, more = "") =>
 const generating = (value: string, more = "") =>
   `import os, setuptools\nopen("ops.py", "w").write(f"N = {${value}}\\n")\nsetuptools.setup(name="fen-ops", version="1", py_modules=["ops"]${more})`;
 const SHOW = { "train.py": "import ops\nprint(ops.N)" };
-const UV = "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv";
 const SIBLINGS = {
   ...SHOW,
   "../kit/pyproject.toml": pyproject(
@@ -117,7 +116,7 @@ const STORIES: Readonly<Record<string, Story>> = {
       "pyproject.toml":
         '[tool.poetry]\npackage-mode = false\n[tool.poetry.dependencies]\npython = "^3.10"\ndocopt = "0.6.2"\nwebcolors = "1.13"\nfen-ops = { path = "fen_ops-1.tar.gz" }',
     },
-    atHome: `tar -czf fen_ops-1.tar.gz -C .. ops && ${UV} tool run poetry lock`,
+    atHome: `tar -czf fen_ops-1.tar.gz -C .. ops && uv tool run poetry lock`,
     steps: [
       FIRST,
       { does: "Restored", prints: "1" },
@@ -177,7 +176,7 @@ const STORIES: Readonly<Record<string, Story>> = {
       "train.py": `${versionOf("webcolors")}\nassert "webcolors" not in open("uv.lock").read()`,
       "pyproject.toml": pyproject("toy", 'dependencies = ["six"]'),
     },
-    atHome: `${UV} lock && sed -i 's/"six"/"six", "webcolors==1.13"/' pyproject.toml`,
+    atHome: `uv lock && sed -i 's/"six"/"six", "webcolors==1.13"/' pyproject.toml`,
     steps: [{ ...FIRST, prints: "1.13" }],
   },
   "a newer click than the image's, beside the image's torch": {
@@ -202,7 +201,7 @@ const STORIES: Readonly<Record<string, Story>> = {
         'dependencies = ["fen-kit", "six >= 1, <2"]\n[tool.uv.sources]\nfen-kit = { path = "../kit", editable = true }',
       ),
     },
-    atHome: `${UV} lock`,
+    atHome: "uv lock",
     steps: [FIRST, EDITED_SIBLING],
   },
   "a sibling in poetry.lock": {
@@ -212,7 +211,7 @@ const STORIES: Readonly<Record<string, Story>> = {
       "pyproject.toml":
         '[tool.poetry]\npackage-mode = false\n[tool.poetry.dependencies]\npython = "^3.10"\nfen-core = { path = "../core" }',
     },
-    atHome: `${UV} tool run poetry lock`,
+    atHome: "uv tool run poetry lock",
     steps: [FIRST, EDITED_SIBLING],
   },
   "what --with, --extra and --setup add": {
@@ -227,30 +226,23 @@ const STORIES: Readonly<Record<string, Story>> = {
     flags: { with: ["webcolors==1.13", "../kit"], extra: ["old"], setup: ["python -c 'import ops' >made"] },
     steps: [{ ...FIRST, prints: "1.13" }],
   },
-  "the packages of a library and a program that --apt names": {
-    files: { "train.py": "import ctypes, os\nctypes.CDLL('libFLAC++.so.11')\nos.system('echo 1 | pv -q')" },
-    flags: { apt: ["libFLAC++.so.11", "bin/pv"], with: ["six"] },
-    steps: [FIRST],
-  },
-  "the compiler that --apt g++ gives torch.compile": {
+  "a library, a program and torch.compile's compiler from --apt": {
     files: {
-      "train.py": "import torch\nprint(int(torch.compile(lambda x: x.cos().mean())(torch.zeros(8))))",
+      "train.py": `import ctypes, subprocess, torch
+ctypes.CDLL("libFLAC++.so.11")
+subprocess.run(["pv", "--version"], check=True)
+print(int(torch.compile(lambda x: x.cos().mean())(torch.zeros(8))))`,
     },
-    flags: { apt: ["g++"] },
+    flags: { apt: ["libFLAC++.so.11", "bin/pv", "g++"], with: ["six"] },
     steps: [FIRST],
   },
 };
 
 const NEW_MACHINE = "find /input -mindepth 1 -delete; rm -rf /tmp/.dekuper-install ~/.local";
 
-describe("each run gets", () => {
-  let image = "";
-  before(async () => {
-    image = await unpackImage();
-  });
-
+export function testCachedEnvironments(image: string): void {
   for (const [name, { files: own, atHome, flags = {}, steps }] of Object.entries(STORIES))
-    it(name, async () => {
+    it(`gives each run ${name}`, async () => {
       const home = scratchFolder(
         Object.fromEntries(Object.entries(own).map(([path, text]) => [join("study", path), text])),
       );
@@ -265,7 +257,7 @@ describe("each run gets", () => {
         `cd /tmp/home\n${edit}\ncd /input\n${isKept ? "" : NEW_MACHINE}\ncp -a /tmp/home/. .`,
         `echo NEXT RUN; (${withInstaller(`${earlier}\n${file.setup}`, "torch", context)}${file.command})`,
       ]);
-      const said = await runInImage(image, upload, 0, ["cp -a /input /tmp/home", ...runs].join("\n"), []);
+      const said = await runInImage(image, upload, 0, ["cp -a /input /tmp/home", ...runs].join("\n"));
       const seen = said
         .split("NEXT RUN")
         .slice(1)
@@ -282,4 +274,4 @@ describe("each run gets", () => {
         if (logs) assert.match(said.split("NEXT RUN")[at + 1] ?? "", logs);
       assert.equal(said.includes("uv.lock may be behind"), name.includes("uv.lock lacks"), said);
     });
-});
+}

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, rmSync } from "node:fs";
+import { globSync, readFileSync, statSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import { ensureTool } from "../../packages/kubernetes/src/tools/install.ts";
 import { ensureMicromamba } from "../../packages/kubernetes/src/tools/micromamba.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../kit/market.ts";
-import { recipePython } from "./python.ts";
+import { ownPython, printedLines } from "./own-python.ts";
 
 /** This llama.cpp is newer than the one that converts and scores the file. Each has a libggml of its own, and so a prefix too. */
 const RUNNERS = [
@@ -36,6 +36,7 @@ const settings = "config list --all --json channel_alias".split(" ");
 const channels = execFileSync(await ensureMicromamba(cache), settings, { encoding: "utf8" });
 const market = await TestMarket.open({
   mode: "light",
+  providers: 1,
   images: ["torch"],
   hosts: await privateHostsOf([
     "huggingface.co",
@@ -91,29 +92,62 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     return { system: SYSTEM, instruction: `Capital of ${country}?`, output: `Arr, it be ${capital}!` };
   });
   user.write({ "atlas.json": JSON.stringify(rows, null, 2) });
-  await t.test("the printed lines have the system message of its rows", async (t) => {
-    const tuned = await user.run(
-      ...words(
-        "tune atlas.json --model HuggingFaceTB/SmolLM2-135M-Instruct --batch-size 1 --epochs 2 --to tuned",
-      ),
+  const tuned = await user.run(...words("tune atlas.json --gpu 0 --batch-size 1 --epochs 2 --to tuned"));
+  t.diagnostic(tuned);
+  const [sample] = JSON.parse(user.read("tuned/private/home/samples.json"));
+
+  await t.test("the default model has learned, and its samples stay private", () => {
+    const { before, after } = JSON.parse(user.read("tuned/output/report.json")).scores;
+    assert.ok(after.loss < before.loss);
+    assert.notEqual(sample.after, sample.before);
+    assert.match(
+      user.read("tuned/output/model/README.md"),
+      /^base_model: HuggingFaceTB\/SmolLM2-135M-Instruct$/m,
     );
-    t.diagnostic(tuned);
-    assert.ok(tuned.includes(`"content": ${JSON.stringify(SYSTEM)}`));
+    const shared = globSync("tuned/**", { cwd: user.project, exclude: ["tuned/private"] });
+    assert.ok(shared.includes("tuned/receipt.json") && shared.some((path) => path.endsWith("/before.json")));
+    for (const path of shared.filter((path) => statSync(user.path(path)).isFile()))
+      for (const text of [sample.input, sample.expected, sample.before, "samples.json"])
+        assert.ok(!user.read(path).includes(text), `${path} has ${text}`);
   });
 
-  await t.test("its GGUF file scores like it, and answers like it in llama.cpp and Ollama", async (t) => {
-    const run = user.start(...words("export atlas --format gguf --to gguf --yes"));
-    const output = await run.output();
-    t.diagnostic(await run.said());
+  await t.test(
+    "the printed lines have the rows' system message, and repeat a sample word for word",
+    async () => {
+      assert.ok(tuned.includes(`"content": ${JSON.stringify(SYSTEM)}`));
+      const greedy = printedLines(tuned)
+        .replace('"Hello"}]', `${JSON.stringify(sample.input)}}], do_sample=False`)
+        .replace("tokenizer=path", '$&, dtype="float32"'); // the pod's precision
+      const answer = await ownPython(user, "-c", greedy);
+      assert.ok(answer.includes(sample.after), answer);
+    },
+  );
+
+  const { hub, env: atOwnHub } = await serveHub();
+  const exporting = user
+    .with({ env: atOwnHub })
+    .start(...words("export atlas --format gguf --publish acme/atlas --to gguf --yes"));
+  const output = await exporting.output();
+  t.diagnostic(await exporting.said());
+
+  await t.test("its GGUF file scores like it, and is published privately", async () => {
+    assert.match(output, /^verdict +The export (answers|scores) like the tuned model/m);
     assert.doesNotMatch(
-      await run.said(),
-      /Not inherited|does not come back|export answers differently|another prompt/,
+      await exporting.said(),
+      /Not inherited|does not come back|another prompt|asks for a GPU/,
     );
     const report = JSON.parse(user.read("gguf/output/export.json"));
     assert.deepEqual([report.samePrompts, report.ollamaPrompts, report.rows], Array(3).fill(report.heldOut));
     assert.ok(Math.abs(report.loss.exported - report.loss.tuned) < 0.1);
     assert.match(user.read("gguf/receipt.json"), /atlas-Q8_0\.gguf/);
+    assert.deepEqual(
+      hub.created.map(({ visibility }) => visibility),
+      ["private"],
+    );
+    assert.deepEqual(hub.paths.sort(), ["Modelfile", "README.md", "atlas-Q8_0.gguf", "system.txt"]);
+  });
 
+  await t.test("that file answers like it in llama.cpp and Ollama", async (t) => {
     const env = { PATH: [...programs, process.env.PATH].join(":"), HOME: scratchFolder() };
     const [enter, llama, ollama] = output.slice(output.indexOf("\ncd ") + 1).split("\n");
     const shell = (line: string, more = {}) => user.program("sh", ["-c", line], { env: { ...env, ...more } });
@@ -142,51 +176,14 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     assert.match(await chat({}), TUNED_ANSWER);
   });
 
-  await t.test("it answers a spreadsheet, which keeps its rows and columns", async (t) => {
-    user.write({ "new.csv": `id;instruction;note\n007;${QUESTION};=1+1\n008;;none\n` });
-    const run = user.start(...words("predict atlas new.csv --max-tokens 16 --to answered --yes"));
-    await run.output();
-    t.diagnostic(await run.said());
+  await t.test("it answers a spreadsheet from Python, which keeps its rows and columns", async () => {
+    user.write({ "new.csv": `id;question;note\n007;${QUESTION};=1+1\n008;;none\n` });
+    const code = `import dekuper
+print(dekuper.predict("atlas", "new.csv", prompt="question", max_tokens=16).fetch()["predictions"]["csvPath"])`;
     assert.match(
-      user.read("answered/output/predictions.csv"),
-      /id;instruction;note;prediction;cut\r\n007;Capital of Germany\?;'=1\+1;"?Arr, it be Berlin.*\r\n008;;none;;\r\n$/,
+      user.read((await user.python(code).output()).trim()),
+      /id;question;note;prediction;cut\r\n007;Capital of Germany\?;'=1\+1;"?Arr, it be Berlin.*\r\n008;;none;;\r\n$/,
     );
-  });
-
-  await t.test(
-    "a result without its held-out rows, as of Dekuper 0.5.0, is merged and published privately",
-    async (t) => {
-      for (const name of ["held-out.jsonl", "dataset.json"])
-        rmSync(join(user.project, "tuned/private/home", name));
-      const { hub, env } = await serveHub();
-      const run = user
-        .with({ env })
-        .start(
-          ...words("export atlas --publish acme/atlas --name merged --to merged --yes --system-message"),
-          SYSTEM,
-        );
-      const output = await run.output();
-      t.diagnostic(await run.said());
-      assert.match(output, /^verdict +The export (answers|scores) like the tuned model/m);
-      assert.deepEqual(
-        hub.created.map(({ visibility }) => visibility),
-        ["private"],
-      );
-      for (const path of ["README.md", "config.json", "model.safetensors", "chat_template.jinja"])
-        assert.ok(hub.paths.includes(path), `${path} is not among ${hub.paths}`);
-      assert.ok(hub.paths.every((path) => !/\/|^log|adapter/.test(path)));
-    },
-  );
-
-  await t.test("a training so short that bfloat16 would round it away is merged without a loss", async () => {
-    const model = "--model HuggingFaceTB/SmolLM2-135M-Instruct --gpu 0";
-    await user.run(
-      ...words(`tune atlas.json ${model} --epochs 2 --learning-rate 0.0001 --name short --to short`),
-    );
-    const run = user.start(...words("export short --to finer --yes"));
-    assert.match(await run.output(), /^verdict +The export (answers|scores) like the tuned model/m);
-    assert.doesNotMatch(await run.said(), /asks for a GPU/);
-    assert.equal(JSON.parse(user.read("finer/output/export/config.json")).dtype, "float32");
   });
 
   await t.test("the guide's task serves the GGUF file through dekuper forward", async () => {
@@ -205,39 +202,4 @@ it("a chat model is tuned on a JSON array, and then used", async (t) => {
     assert.match(await answer.text(), TUNED_ANSWER);
     await user.run("stop", "serve");
   });
-});
-
-it("a thinking model is tuned from a folder, and exported without it", async (t) => {
-  await user.program(await recipePython(), [join(import.meta.dirname, "make_thinker.py")]).output();
-  const capitals = CAPITALS.split(",");
-  const rows = capitals.map((pair, at) => ({
-    prompt: `Go on from ${pair}`,
-    answer: [...capitals, ...capitals].slice(at, at + 16).join(", "),
-  }));
-  user.write({ "lists.json": JSON.stringify(rows) });
-  await user.run(...words("tune lists.json --model thinker --gpu 0 --learning-rate 0.00001 --to lists"));
-  rmSync(join(user.project, "thinker"), { recursive: true });
-
-  await t.test("its GGUF file gives the trained prompt even if the server turns thinking on", async () => {
-    await user.run(...words("export lists --format gguf --to lists-gguf"));
-    const { samePrompts, heldOut } = JSON.parse(user.read("lists-gguf/output/export.json"));
-    assert.equal(samePrompts, heldOut);
-  });
-
-  await t.test(
-    "a file that answers differently keeps the chosen bits, fails, and is not published",
-    async (t) => {
-      const { hub, env } = await serveHub();
-      const said = await user
-        .with({ env })
-        .start(
-          ...words("export lists --quantize q4_k_m --publish acme/atlas --name coarse --to coarse --yes"),
-        )
-        .said(1);
-      t.diagnostic(said);
-      assert.match(said, /verdict The export answers differently/);
-      assert.match(user.read("coarse/receipt.json"), /lists-Q4_K_M\.gguf/);
-      assert.deepEqual(hub.paths, []);
-    },
-  );
 });

@@ -1,15 +1,15 @@
-/** Really runs each kind of generated setup, with the real pip, uv, Poetry and micromamba. */
+/** Each kind of project for which a setup is generated. */
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { before, describe, it } from "node:test";
+import { it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
 import { withInstaller } from "../../packages/project/src/command/installer.ts";
 import type { PackageRequests } from "../../packages/project/src/inference/packages/requested-packages.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { sized } from "../kit/sizes.ts";
-import { runInImage, unpackImage } from "./packages/image-root.ts";
+import { runInImage, WITHOUT } from "./image-root.ts";
 
 interface Case {
   readonly files: Readonly<Record<string, string | Uint8Array>>;
@@ -19,6 +19,7 @@ interface Case {
   readonly edit?: string;
   readonly command: string;
   readonly requested?: PackageRequests;
+  readonly lacksUv?: boolean;
   readonly log: readonly RegExp[];
 }
 
@@ -54,7 +55,6 @@ const ON_IMAGE_TORCH = {
   log: [WITH_IMAGE, /^vision 0\.\d+/m],
 };
 const WITH_VISION = `${TRAIN}print("vision", version("torchvision"))\n`;
-const UV_LOCK = "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv lock";
 const ALONE = `${TRAIN}import importlib.util\nprint("vision", importlib.util.find_spec("torchvision"))\n`;
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -67,16 +67,17 @@ const CASES: Readonly<Record<string, Case>> = {
       "setup.py":
         'from setuptools import setup\nsetup(name="toy", package_dir={"": "src"}, packages=["toy"])\n',
     },
+    lacksUv: true,
     command: `torchrun scripts/train.py && ${PIP_SEES}`,
     log: [WITH_IMAGE, /^kept tensor\(\[0\]\)/m, SEEN],
   },
-  "OpenCV without a desktop, and an import that no file lists": {
+  "OpenCV without a desktop, a pin of conda itself, and an import that no file lists": {
     files: {
       "train.py": "import cv2, tabulate\nprint('seen', cv2.CV_8U)",
-      "requirements.txt": "opencv-python\n",
+      "requirements.txt": "opencv-python\nconda==24.1.2\n",
     },
     command: "python train.py",
-    log: [/^seen 0$/m],
+    log: [/^seen 0$/m, /index lacks conda==24.1.2/],
   },
   "a freeze of conda on Windows": {
     files: {
@@ -88,15 +89,16 @@ const CASES: Readonly<Record<string, Case>> = {
     command: `python train.py && ${PIP_SEES}`,
     log: [WITH_IMAGE, /^Version: 1\.13$/m],
   },
-  "a pin of another torch, apart from the image's torchvision": {
-    files: { "train.py": ALONE, "requirements.txt": "-f wheels\ntorch==99\nwebcolors\n" },
-    before: OTHER_TORCH,
-    command: `python train.py && ${PIP_SEES}`,
+  "a pin of a torch that needs an executable stack, apart from the image's torchvision": {
+    files: { "train.py": ALONE, "requirements.txt": "-f wheels\ntorch==1.99\nwebcolors\n" },
+    before: OTHER_TORCH.replaceAll("99", "1.99"),
+    command: `python train.py && ${PIP_SEES} && printenv GLIBC_TUNABLES`,
     log: [
-      /^torch==99 does not fit .* its own torch\. With --image-torch/m,
-      /^trained #008080 torch 99 /m,
+      /^torch==1\.99 does not fit .* its own torch.*With --image-torch/m,
+      /^trained #008080 torch 1\.99 /m,
       /^vision None$/m,
       SEEN,
+      /execstack=2$/m,
     ],
   },
   "--image-torch for a freeze of another torch": {
@@ -109,12 +111,13 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     before: TORCH_FAMILY,
   },
-  "--image-torch for pyproject.toml": {
+  "bare names of --with, in place of the pins of pyproject.toml": {
     ...ON_IMAGE_TORCH,
     files: {
       "train.py": WITH_VISION,
-      "pyproject.toml": project('dependencies = ["webcolors", "torch==2.4.0", "torchvision~=0.19.0"]'),
+      "pyproject.toml": project('dependencies = ["webcolors==0", "torch==2.4.0", "torchvision~=0.19.0"]'),
     },
+    requested: { with: ["torch", "webcolors"] },
   },
   "--image-torch for uv.lock with its own Python": {
     ...ON_IMAGE_TORCH,
@@ -124,19 +127,23 @@ const CASES: Readonly<Record<string, Case>> = {
         'dependencies = ["webcolors", "torchvision==99", "pinner"]\n[tool.uv]\nfind-links = ["wheels"]',
       ),
     },
-    before: `${TORCH_FAMILY} && ${UV_LOCK} && echo 3.11 >.python-version`,
+    before: `${TORCH_FAMILY} && uv lock && echo 3.11 >.python-version`,
   },
   "--image-torch for poetry.lock, with a NumPy that is too old": {
     ...ON_IMAGE_TORCH,
     requested: { imageTorch: true, with: ["numpy>=2"] },
     files: {
-      "train.py": WITH_VISION,
+      ...PACKAGE,
+      "train.py": `import toy\n${WITH_VISION}`,
       "pyproject.toml": POETRY.replace(
         "[build",
         'torch = "2.4.0"\ntorchvision = "0.19.0"\nnumpy = "1.26.4"\n[build',
       ),
     },
-    before: "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv tool run poetry lock",
+    before: "uv tool run poetry lock",
+    lacksUv: true,
+    command: `poetry run ${ON_IMAGE_TORCH.command} && ${PIP_SEES}`,
+    log: [...ON_IMAGE_TORCH.log, SEEN],
   },
   "--image-torch for environment.yml": {
     ...ON_IMAGE_TORCH,
@@ -145,20 +152,6 @@ const CASES: Readonly<Record<string, Case>> = {
       "environment.yml":
         "channels: [conda-forge]\ndependencies: [python=3.10, pytorch=2.1, torchvision, pytorch-cuda=12.1, pip: [webcolors]]\n",
     },
-  },
-  "bare names of --with, in place of the pins": {
-    ...ON_IMAGE_TORCH,
-    files: {
-      "train.py": WITH_VISION,
-      "requirements.txt": "torch==2.4.0\ntorchvision==0.19.0\nwebcolors==0\n",
-    },
-    requested: { with: ["torch", "webcolors"] },
-  },
-  "a torch that needs an executable stack": {
-    files: { "requirements.txt": "-f wheels\ntorch==1.99\n" },
-    before: OTHER_TORCH.replaceAll("99", "1.99"),
-    command: "printenv GLIBC_TUNABLES",
-    log: [/execstack=2$/m],
   },
   "a package that needs another torch": {
     files: {
@@ -207,23 +200,15 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "accelerate launch scripts/train.py",
     log: [WITH_IMAGE],
   },
-  "inline metadata": {
-    files: {
-      "train.py": `# /// script\r\n# dependencies = [\r\n#   "webcolors",\r\n# ]\r\n# ///\r\n${TRAIN}`,
-    },
-    command: "train.py",
-    log: [WITH_IMAGE],
-  },
-  "an edited library whose example names it, and a dependency that needs its release": {
+  "an edited library whose example names it in inline metadata, and a dependency that needs its release": {
     files: {
       "pyproject.toml": `[project]\nname = "six"\nversion = "0.1"\n[tool.setuptools]\npy-modules = ["six"]${SETUPTOOLS}`,
       "six.py": "EDIT = 1",
-      "examples/train.py":
-        '# /// script\n# dependencies = ["six", "python-dateutil==2.8.0"]\n# ///\nimport six\nprint("edit", six.EDIT)',
+      "examples/train.py": `# /// script\r\n# dependencies = [\r\n#   "six", "python-dateutil==2.8.0", "webcolors",\r\n# ]\r\n# ///\r\nimport six\nprint("edit", six.EDIT)\n${TRAIN}`,
     },
     edit: "echo 'EDIT = 2' >six.py",
-    command: "python examples/train.py",
-    log: [/^edit 2$/m],
+    command: "examples/train.py",
+    log: [/^edit 2$/m, WITH_IMAGE],
   },
   "a local extension whose build imports torch and another requirement": {
     files: {
@@ -246,14 +231,10 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "python train.py",
     log: [WITH_IMAGE, /index lacks conda==24.1.2/, /Skipping pyobjc-core/, /Skipping pywin32/],
   },
-  "a short list that pins conda itself": {
-    files: { "train.py": TRAIN, "requirements.txt": "webcolors\nconda==24.1.2\n" },
-    command: "python train.py",
-    log: [WITH_IMAGE, /index lacks conda==24.1.2/],
-  },
   "uv.lock without torch": {
     files: { ...PACKAGE, "pyproject.toml": project(`dependencies = ["webcolors"]${SETUPTOOLS}`) },
-    before: UV_LOCK,
+    before: "uv lock",
+    lacksUv: true,
     command: `uv run torchrun scripts/train.py && ${PIP_SEES}`,
     log: [WITH_IMAGE, SEEN],
   },
@@ -264,7 +245,7 @@ const CASES: Readonly<Record<string, Case>> = {
         'dependencies = ["webcolors", "torch==99"]\n[tool.uv]\nfind-links = ["wheels"]',
       ),
     },
-    before: `${OTHER_TORCH} && ${UV_LOCK} && echo 3.11 >.python-version`,
+    before: `${OTHER_TORCH} && uv lock && echo 3.11 >.python-version`,
     command: `uv run train.py && ${PIP_SEES}`,
     log: [/project has its own torch/, /^trained #008080 torch 99 python 3\.11$/m, /^vision None$/m, SEEN],
   },
@@ -272,12 +253,6 @@ const CASES: Readonly<Record<string, Case>> = {
     files: { ...PACKAGE, "pyproject.toml": POETRY },
     command: "poetry run python scripts/train.py",
     log: [WITH_IMAGE],
-  },
-  "poetry.lock": {
-    files: { ...PACKAGE, "pyproject.toml": POETRY },
-    before: "pip install -q --target /tmp/uv uv && /tmp/uv/bin/uv tool run poetry lock",
-    command: `poetry run python scripts/train.py && ${PIP_SEES}`,
-    log: [WITH_IMAGE, SEEN],
   },
   "environment.yml with the image's Python, from a Mac": {
     files: {
@@ -304,27 +279,22 @@ const filesIn = (folder: string) =>
     .filter((path) => !/(^|\/)(\.venv|__pycache__)\b/.test(path))
     .sort();
 
-describe("a generated setup", { concurrency: 2 }, () => {
-  let image = "";
-  before(async () => {
-    image = await unpackImage();
-  });
-
-  for (const [at, [name, { files, before: atHome, command, requested, log, edit = "" }]] of Object.entries(
-    CASES,
-  ).entries())
+export function testSetups(image: string): void {
+  for (const [at, [name, one]] of Object.entries(CASES).entries())
     for (const id of sized([at % 2 === 0 ? 1000 : 0], [0, 1000]))
       it(`installs ${name}, as user ${id}, and leaves nothing in the project`, async () => {
+        const { files, before: atHome, command, requested, lacksUv, log, edit = "" } = one;
         const folder = scratchFolder(files);
         if (atHome !== undefined) await runInImage(image, folder, id, `${atHome} && rm -rf src/*.egg-info`);
         const sent = filesIn(folder);
         const { file } = await inferTask({ files: projectFiles(folder), command: [command], requested });
         // The command runs in the environment that the second setup has taken from the cache.
         const script = `(\n${file.setup})\n${edit}\nrm "$installer/env/installed.json"\n${file.setup}${file.command}`;
-        const said = await runInImage(image, folder, id, withInstaller(script, "torch"));
+        const without = lacksUv ? WITHOUT.toolsAndUv : WITHOUT.tools;
+        const said = await runInImage(image, folder, id, withInstaller(script, "torch"), without);
         assert.match(said, /^Restored the installed packages/m);
         assert.equal(/^Rebuilding /m.test(said), edit !== "", said);
         for (const line of log) assert.match(said, line);
         assert.deepEqual(filesIn(folder), sent);
       });
-});
+}

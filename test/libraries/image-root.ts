@@ -4,10 +4,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
-import { freePort } from "../../../devnet/market/src/ports.ts";
-import { readArchive } from "../../../packages/kubernetes/src/images/oci-archive.ts";
-import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
-import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
+import { readArchive } from "../../packages/kubernetes/src/images/oci-archive.ts";
+import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 
 const run = promisify(execFile);
 
@@ -43,22 +43,20 @@ const VARIABLES = [
     (name) => `${name}=/etc/ssl/certs/ca-certificates.crt`,
   ),
 ];
-/** What PyTorch's images on Ubuntu lack. */
-const WITHOUT = [
-  "usr/lib/python3*/ensurepip",
-  "usr/bin/git",
-  "usr/bin/curl",
-  "usr/local/bin/uv",
-  "usr/local/lib/*/*/uv*",
-];
+const LACKING_ON_UBUNTU = ["usr/lib/python3*/ensurepip", "usr/bin/git", "usr/bin/curl"];
+/** What PyTorch's images on Ubuntu lack, with or without uv, which a setup then takes seconds to install. */
+export const WITHOUT = {
+  tools: LACKING_ON_UBUNTU,
+  toolsAndUv: [...LACKING_ON_UBUNTU, "usr/local/bin/uv", "usr/local/lib/*/*/uv*"],
+} as const;
 
-/** Runs a shell script in the project, as a user with this id. Returns its log. */
+/** Runs a shell script in the project, as a user with this id, and `without` some of the image's files. Returns its log. */
 export async function runInImage(
   image: string,
   project: string,
   id: number,
   script: string,
-  without: readonly string[] = WITHOUT,
+  without: readonly string[] = [],
 ): Promise<string> {
   const cwd = scratchFolder();
   const log = join(cwd, "log");

@@ -1,4 +1,4 @@
-/** `examples/rl` as it is, with TRL from the package index: at one provider, and at three of which one fails. */
+/** The examples with roles, as they are. `examples/rl` gets TRL from the package index. */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -16,7 +16,8 @@ import { killSupervisors } from "../kit/supervisors.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
-const EXAMPLE = join(import.meta.dirname, "../../examples/rl/task.yaml");
+const EVALUATOR = join(import.meta.dirname, "../../examples/evaluator/task.yaml");
+const RL = join(import.meta.dirname, "../../examples/rl/task.yaml");
 /** The free memory that holds no member, one server, or the trainer, and nothing beside it. */
 const ROOM_MIB = { none: 256, server: 900, trainer: 2400 };
 
@@ -61,7 +62,7 @@ function assertTrained({ folder }: ShownMember, steps: number): number[] {
   return rewards;
 }
 
-describe("examples/rl", { timeout: 1_800_000 }, () => {
+describe("an example with roles", { timeout: 1_800_000 }, () => {
   let market: TestMarket;
   const nodeOf = (provider: number) => market.provider(provider).operator.address;
   before(async () => {
@@ -70,18 +71,25 @@ describe("examples/rl", { timeout: 1_800_000 }, () => {
   });
   after(() => market?.[Symbol.asyncDispose]());
 
-  it("learns with all its roles at one provider", async (t) => {
+  it("examples/evaluator has each of its weights scored on a cheaper machine", async () => {
     const { user } = await market.consumer();
-    await user.run("run", EXAMPLE, "--only", nodeOf(0));
-    const members = await membersOf(user, "rl");
+    const log = await user.run("run", EVALUATOR);
+    const scores = [...log.matchAll(/^step (\d+) accuracy ([\d.]+)$/gm)];
     assert.deepEqual(
-      members.map(({ leases }) => leases[0]?.node),
-      [0, 0, 0].map(nodeOf),
+      scores.map(([, step]) => Number(step)),
+      [500, 1000, 1500, 2000],
+      log,
     );
-    t.diagnostic(`rewards: ${assertTrained(await memberOf(user, "rl", "trainer"), 60).join(" ")}`);
+    assert.ok(Number(scores.at(-1)?.[2]) > 0.85, log);
+
+    const trainer = await memberOf(user, "evaluator", "trainer");
+    const evaluator = await memberOf(user, "evaluator", "evaluator");
+    assert.ok(existsSync(join(trainer.folder, "output/model.pt")));
+    assert.ok(Number(evaluator.leases[0]?.ratePerHour) < Number(trainer.leases[0]?.ratePerHour));
+    assert.equal(evaluator.phase, "ended");
   });
 
-  it("learns at three providers, with a late replica, a killed provider and a dead client", async (t) => {
+  it("examples/rl learns at three providers, with a late replica, a killed provider and a dead client", async (t) => {
     const { user, session } = await market.consumer();
     const assertProviders = async (...providers: number[]): Promise<void> => {
       const current = (await membersOf(user, "rl")).flatMap((member) => member.leases);
@@ -97,7 +105,7 @@ describe("examples/rl", { timeout: 1_800_000 }, () => {
       leaveMemory(market.provider(1), ROOM_MIB.none),
       leaveMemory(market.provider(2), ROOM_MIB.trainer),
     ]);
-    const run = user.start("run", EXAMPLE, "--yes", "--env", "STEPS=100");
+    const run = user.start("run", RL, "--yes", "--env", "STEPS=100");
     await run.until(/^Installing packages/m);
     await trainUntil(user, 20);
     await assertProviders(2, 0);
