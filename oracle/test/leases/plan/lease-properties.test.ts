@@ -51,10 +51,10 @@ const RUNS = 2_000;
  * Checks a promise in any situation, and in many near a typical one that it is about. Most changes of a single fact leave
  * the premise true, so a third or more of those meet it.
  */
-function always(
+async function always(
   typical: Situation,
   promise: (facts: LeaseFacts, plan: Plan, now: number) => boolean | undefined,
-): void {
+): Promise<void> {
   const check = ({ facts, now }: Situation) => promise(facts, planLease(facts, now), now);
   assert.equal(check(typical), true, "the typical situation meets the premise");
   let met = 0;
@@ -64,7 +64,7 @@ function always(
     return answer !== false;
   };
   for (const situations of [near(typical), anySituation])
-    fc.assert(fc.property(situations, holds), { numRuns: RUNS });
+    await fc.assert(fc.property(situations, holds), { numRuns: RUNS });
   assert.ok(met > RUNS / 10, `the promise was put to the test only ${met} times`);
 }
 

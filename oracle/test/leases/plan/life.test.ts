@@ -37,8 +37,8 @@ function live(faults: readonly Fault[], events: Readonly<Record<string, Event>> 
 const story = ({ chain, record }: World) => inspect({ chain, record }, { depth: 4 });
 
 describe("a lease's life", () => {
-  it("ends with one result, one start and the full pay, despite crashes, outages and reorgs", () => {
-    fc.assert(
+  it("ends with one result, one start and the full pay, despite crashes, outages and reorgs", async () => {
+    await fc.assert(
       fc.property(anyFaults, (faults) => {
         const world = live(faults);
         assert.ok(world.isDone, story(world));
@@ -59,9 +59,9 @@ describe("a lease's life", () => {
     assert.ok(world.chain.paid < 300 + 3 * 30, `paid ${world.chain.paid} s`);
   });
 
-  it("always ends, whatever goes wrong and however often", () => {
+  it("always ends, whatever goes wrong and however often", async () => {
     const mishap = fc.constantFrom<Event[]>("lose-worker", "lose-all", "fail");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 120 }), mishap, (every, event) => {
         const events = Object.fromEntries(
           Array.from({ length: ENDS_WITHIN / every }, (_, index) => [`${(index + 1) * every}`, event]),
@@ -91,9 +91,9 @@ describe("a lease's life", () => {
     return world.record.left?.reason ?? world.record.stopCause ?? "success";
   }
 
-  it("ends with an empty cluster and one completion, whatever consumer, pods and faults do", () => {
+  it("ends with an empty cluster and one completion, whatever consumer, pods and faults do", async () => {
     const events = anyEvents("stop", "stop-on-chain", "lose-worker", "lose-all", "fail", "deposit");
-    fc.assert(
+    await fc.assert(
       fc.property(anyFaults, events, fc.integer({ min: 120, max: 600 }), (faults, happen, free) => {
         endOf(live(faults, happen, free));
       }),
@@ -101,9 +101,9 @@ describe("a lease's life", () => {
     );
   });
 
-  it("ends so by success, by a stop and for lack of money, whatever the faults", () => {
+  it("ends so by success, by a stop and for lack of money, whatever the faults", async () => {
     const afterFaults = fc.integer({ min: FAULTY_SECONDS + 20, max: 250 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyFaults, afterFaults, (faults, second) => {
         const lives = [live(faults), live(faults, { [second]: "stop" }), live(faults, {}, 200)];
         assert.deepEqual(lives.map(endOf), ["success", "consumer", "money"]);

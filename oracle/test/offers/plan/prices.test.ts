@@ -51,9 +51,9 @@ describe("the price of a worker", () => {
     assert.deepEqual(answer({ memoryMiB: 8_000 }, [plain]), [1, PLAIN]);
   });
 
-  it("lets no tasks fill a machine for less than its GPUs cost", () => {
+  it("lets no tasks fill a machine for less than its GPUs cost", async () => {
     const kinds = fc.constantFrom("vCpus", "memoryMiB", "storageMiB" as const);
-    fc.assert(
+    await fc.assert(
       fc.property(kinds, fc.constantFrom(1, 2, 4, 8, 16, 32), (kind, workers) => {
         const [rate] = answer({ [kind]: size[kind] / workers, workers }, [h100]);
         assert.ok(Number(rate) >= 8_000);

@@ -133,9 +133,9 @@ describe("the slot of a quote", () => {
   it("is its own if no other's room is enough", () =>
     assert.equal(slotOf(8, quote(0n, 4), quote(1n, 4)), 2n));
 
-  it("lets all hires fit, whichever quotes are used, unless a quote needs the room of two", () => {
+  it("lets all hires fit, whichever quotes are used, unless a quote needs the room of two", async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.iterator(fc.nat(11), { minLength: Number.POSITIVE_INFINITY }), (asked, picks) => {
         const quotes: LiveQuote[] = [];
         for (const gpus of asked) {

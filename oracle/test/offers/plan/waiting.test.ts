@@ -56,14 +56,14 @@ describe("a waiting pod", () => {
     assert.deepEqual(fates([lease(1, { askedAt, quotedUntil: NOW - 601 })]), ["forget"]);
   });
 
-  it("never has more room than there is beside hired leases", () => {
+  it("never has more room than there is beside hired leases", async () => {
     const anyLease = fc.record({
       gpus: fc.integer({ min: 1, max: 8 }),
       hasPods: fc.boolean(),
       askedAt: fc.integer({ min: NOW - 80, max: NOW }),
     });
     const owed = fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyLease, { maxLength: 8 }), owed, (asked, hired) => {
         const leases = asked.map(({ gpus, ...change }) => lease(gpus, change));
         const planned = fates(

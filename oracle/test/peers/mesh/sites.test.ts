@@ -3,13 +3,13 @@ import { it } from "node:test";
 import * as fc from "fast-check";
 import { hasQuorum } from "../../../src/peers/mesh/sites.ts";
 
-it("exactly one half of a partition goes on if one provider is enough", () => {
+it("exactly one half of a partition goes on if one provider is enough", async () => {
   const halves = ["west", "east"] as const;
   const runs = fc
     .array(fc.constantFrom(...halves, "finished", "gone"))
     .map((others) => [...halves, ...others])
     .chain((sites) => fc.shuffledSubarray(sites, { minLength: sites.length }));
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (sites) => {
       const seenFrom = (half: string) =>
         sites.map((site) => {

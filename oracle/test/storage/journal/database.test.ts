@@ -67,7 +67,7 @@ describe("the state folder's database", () => {
   });
 });
 
-it("keeps JSON as it was, whole numbers of any size included", () => {
+it("keeps JSON as it was, whole numbers of any size included", async () => {
   const key = fc.string().filter((text) => text !== "__proto__" && text !== "$bigint");
   const { value } = fc.letrec<{ value: unknown }>((tie) => ({
     value: fc.oneof(
@@ -81,5 +81,5 @@ it("keeps JSON as it was, whole numbers of any size included", () => {
       fc.dictionary(key, tie("value"), { maxKeys: 4, noNullPrototype: true }),
     ),
   }));
-  fc.assert(fc.property(value, (any) => assert.deepEqual(fromJson(toJson(any)), any)));
+  await fc.assert(fc.property(value, (any) => assert.deepEqual(fromJson(toJson(any)), any)));
 });

@@ -35,8 +35,8 @@ const events = [
 ].map((event) => ({ ...event, block: 7n, transaction: zeroHash }) as unknown as MarketEvent);
 
 describe("an account's statement", () => {
-  it("sums up to the money that the contracts hold, and each part to the price of its seconds", () => {
-    fc.assert(
+  it("sums up to the money that the contracts hold, and each part to the price of its seconds", async () => {
+    await fc.assert(
       fc.property(histories, ({ events: history, moneyOf }) => {
         for (const [who, account] of accounts.entries()) {
           const { closing, lines, totals } = makeStatement(history, { account, feeRecipient });
@@ -53,8 +53,8 @@ describe("an account's statement", () => {
     );
   });
 
-  it("has the opening balance of a period, wherever it begins and ends", () => {
-    fc.assert(
+  it("has the opening balance of a period, wherever it begins and ends", async () => {
+    await fc.assert(
       fc.property(histories, fc.nat(200_000), ({ events: history }, seconds) => {
         const at = 1_700_000_000 + seconds;
         const of = { account: consumer, feeRecipient };

@@ -79,8 +79,8 @@ describe("units", () => {
 });
 
 describe("a node's key", () => {
-  it("is its chain address, whichever form it comes in", () => {
-    fc.assert(
+  it("is its chain address, whichever form it comes in", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         bytes[0] = 1;
         const account = privateKeyToAccount(`0x${Buffer.from(bytes).toString("hex")}`);

@@ -42,9 +42,9 @@ describe("the price of a lease", () => {
     assert.equal(rateOf({ gpuHour: 0n, vCpuHour: 0n }, { gpus: 1, vCpus: 1 }, 2), 1n);
   });
 
-  it("adds up exactly, however its time is cut, and never exceeds what was said before", () => {
+  it("adds up exactly, however its time is cut, and never exceeds what was said before", async () => {
     const time = fc.nat(2 ** 32 - 1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(0n, 2n ** 96n), fc.tuple(time, time, time), (rate, times) => {
         const [from, middle, until] = times.toSorted((left, right) => left - right) as [
           number,
@@ -112,13 +112,13 @@ describe("a node's offer on chain", () => {
     assert.deepEqual(decodeNodeOffer(later), offer);
   });
 
-  it("is undefined if it is anything else", () => {
+  it("is undefined if it is anything else", async () => {
     const control = stringToHex(
       JSON.stringify({ ...offer, name: "\u001b[2J", rates: { gpuHour: "1", vCpuHour: "1" } }),
     );
     for (const bytes of ["0x", "0xff", stringToHex("{}"), control] as const)
       assert.equal(decodeNodeOffer(bytes), undefined);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => decodeNodeOffer(bytesToHex(bytes)) === undefined),
       { seed: 22 },
     );

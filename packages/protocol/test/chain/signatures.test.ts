@@ -38,10 +38,10 @@ describe("an order", () => {
     assert.equal(new Set(ids).size, ids.length);
   });
 
-  it("shows its name to the key that hid it, and to no other", () => {
+  it("shows its name to the key that hid it, and to no other", async () => {
     const [key, stranger] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
     const name = fc.stringMatching(/^[a-z0-9-]{1,32}$/);
-    fc.assert(
+    await fc.assert(
       fc.property(name, (text) => {
         const label = hideName(text, key, order.specDigest);
         assert.equal(showName(label, key, order.specDigest), text);

@@ -14,17 +14,17 @@ const pieces = [
 ];
 
 describe("a task file", () => {
-  it("gives commands and variables as they are written, whatever they hold", () => {
+  it("gives commands and variables as they are written, whatever they hold", async () => {
     const holds = (text: string) => {
       const read = (fields: string) => parseTaskFile(`duration: 1m\n${fields}\n`);
       assert.equal(read(`command: ${text}`).command, text);
       assert.equal(environmentOf(read(`env:\n  A: ${text}`)).A, text);
       assert.equal(environmentOf(read(`env:\n  - A=${text}`)).A, text);
     };
-    fc.assert(fc.property(line, holds), { seed: 22, numRuns: 300, examples: [["&0"]] });
+    await fc.assert(fc.property(line, holds), { seed: 22, numRuns: 300, examples: [["&0"]] });
   });
 
-  it("is read or refused in words, whatever it holds", () => {
+  it("is read or refused in words, whatever it holds", async () => {
     const anything = fc.array(fc.constantFrom(...pieces), { maxLength: 30 }).map((parts) => parts.join(""));
     const holds = (text: string) => {
       try {
@@ -33,6 +33,6 @@ describe("a task file", () => {
         assert.ok(isDekuperError(error), String(error));
       }
     };
-    fc.assert(fc.property(anything, holds), { seed: 22, numRuns: 2_000 });
+    await fc.assert(fc.property(anything, holds), { seed: 22, numRuns: 2_000 });
   });
 });
