@@ -7,6 +7,8 @@ import type { TaskImageName } from "../../../../packages/kubernetes/src/images/e
 import { ensureTool } from "../../../../packages/kubernetes/src/tools/install.ts";
 import { writeWithParents } from "../pods/files.ts";
 import type { LightImage } from "../settings.ts";
+// Its Python 3.12 and torch 2.13 are the newest for which we can lock a torchvision from conda-forge. The published wheel of
+// torchvision is no substitute, because it links the CUDA build of torch.
 import TORCH from "./torch.conda.json" with { type: "json" };
 
 /** Installs what stands for one of the local market's images, or finds it in the cache. */

@@ -26,7 +26,6 @@ const PACKAGES = [
   "python3-torchvision", // the published wheel needs the CUDA libraries that Debian's torch lacks
   "libopenblas0-openmp", // or torch gets the reference BLAS, which is many times slower
   "openmpi-bin",
-  "python3-click",
   "python3-jsonschema",
   "python3-msgpack",
   "python3-protobuf",
@@ -37,6 +36,7 @@ const PACKAGES = [
 /** Commands that Debian or pip's `--target` leave out, and the module that each one runs. */
 const COMMANDS = {
   accelerate: "accelerate.commands.accelerate_cli",
+  hf: "huggingface_hub.cli.hf",
   ray: "ray.scripts.scripts",
   torchrun: "torch.distributed.run",
 };
@@ -128,7 +128,7 @@ export function torchArguments(source: string, output: string): string[] {
   const pip = [
     `python3 -m pip install --quiet --target "$1/${SITE}" --requirement '${fileOf("requirements.txt")}'`,
     `--require-hashes --no-deps --no-compile --only-binary :all:`,
-    `--python-version ${PYTHON} --platform manylinux2014_${processor}`,
+    `--python-version ${PYTHON} --platform manylinux2014_${processor} --platform manylinux_2_28_${processor}`,
   ].join(" ");
   const commands = Object.entries(COMMANDS).map(([name, module]) => {
     const file = `"$1/usr/local/bin/${name}"`;
