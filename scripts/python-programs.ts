@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 /** Version managers such as pyenv choose `python3` by the working folder, so it is always started here. */
 const CHECKOUT = join(import.meta.dirname, "..");
 
-/** The Python of the development tools. Slither's dependency ckzg has no wheel for 3.15. */
+/** The Python of the development tools. */
 export const PYTHON_VERSION = readFileSync(join(CHECKOUT, ".python-version"), "utf8").trim();
 
 /** Tells whether the checkout's `python3` is recent enough for the pinned tools, and can make environments. */

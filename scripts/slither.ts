@@ -2,6 +2,7 @@
  * Analyses the contracts with Slither and fails if it finds something: `node scripts/slither.ts`.
  *
  * Needs the Python of `.python-version`. Installs Slither from `scripts/slither.requirements.txt` into the user's cache, once.
+ * Its dependency ckzg has no wheel for that Python, so pip builds it, with `make` and a C compiler.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
