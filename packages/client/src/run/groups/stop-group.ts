@@ -44,7 +44,7 @@ export async function stopGroupsWith<Result>(
   account: Account,
   groups: readonly RunGroup[],
   stopRuns: (runs: readonly InternalOverview[]) => Promise<Result>,
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<Result> {
   const known = groups.flatMap(runsOf);
   const remote = known.flatMap(({ record }) => (record?.trial?.submission ? record : []));
