@@ -31,6 +31,11 @@ const HOSTS = { "ghcr.io": REGISTRY, "sepolia.base.org": RPC };
 /** The address of North's machine. Its firewall lets in TCP port 4001 only. */
 export const NORTH = "11.0.1.1";
 
+const GPUS = {
+  north: { count: 2, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 },
+  south: { count: 1, product: "NVIDIA-A10", memoryMiB: 23_028 },
+} as const;
+
 const ip = (lines: string, ...flags: string[]) =>
   execFileSync("ip", [...flags, "-batch", "-"], { input: `${lines}\n` });
 const nft = (rules: string) => execFileSync("nft", ["-f", "-"], { input: `${rules}\n` });
@@ -59,6 +64,11 @@ export interface Campus {
   readonly cluster: RunningCluster;
   /** The path of its network namespace. */
   readonly netns: string;
+  readonly stateDir: string;
+  /** The folder of its only volume. */
+  readonly volume: string;
+  /** The address of this process's end of the cluster's link. */
+  readonly host: string;
 }
 
 /** Has a registry and an RPC under the names of real ones, and routes between the groups. */
@@ -142,13 +152,13 @@ export class Internet {
     return netns;
   }
 
-  /** Starts a cluster of one machine with a GPU. North's has a public address behind a firewall; South's is behind NAT. */
+  /** Starts a cluster of one machine with GPUs. North's has a public address behind a firewall; South's is behind NAT. */
   async openCampus(name: "north" | "south"): Promise<Campus> {
     const stateDir = join(this.dir, name);
     this.t.after(() => stopCluster(stateDir, { remove: true }));
-    const gpus = { count: 1, product: name === "north" ? "NVIDIA-L4" : "NVIDIA-A10", memoryMiB: 23_028 };
-    const cluster = await startCluster({ name, gpus, stateDir, cacheDir, images: [] });
-    await addStorage(cluster, join(this.dir, `${name}-volume`));
+    const cluster = await startCluster({ name, gpus: GPUS[name], stateDir, cacheDir, images: [] });
+    const volume = join(this.dir, `${name}-volume`);
+    await addStorage(cluster, volume);
     await introduceRegistry(stateDir, this.dir, HOSTS);
     const { clusterFile, netns, netnsPath } = clusterLayout(stateDir);
     const { node, hostCidr } = JSON.parse(readFileSync(clusterFile, "utf8")).addresses;
@@ -163,6 +173,6 @@ export class Internet {
       ip(way, "-netns", netns);
       nft(`add rule routers leaving ip saddr ${node} snat to ${SOUTH} fully-random`);
     }
-    return { cluster, netns: netnsPath };
+    return { cluster, netns: netnsPath, stateDir, volume, host };
   }
 }

@@ -1,4 +1,4 @@
-/** Renders the chart with real Helm. guide.slow.test.ts installs it. */
+/** Renders the chart with real Helm. found-a-market.slow.test.ts installs it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -44,6 +44,10 @@ describe("the chart", () => {
   });
 
   for (const [value, said] of [
+    ["owner=0x12", /owner.*does not match/],
+    ["network=network.json", /--set-file network=network\.json/],
+    ["rates.gpuhour=2", /gpuhour/],
+    ["settings.maxDuraton=1h", /maxDuraton/],
     ["settings.maxDuration=72", /settings\/maxDuration.*want string/],
     ["settings.relay.use=allways", /relay\/use.*'auto', 'always', 'never'/],
     ["settings.tolerations[0].key=gpu", /tolerations\/0.*want string/],
@@ -90,6 +94,19 @@ describe("the chart", () => {
     assert.ok(mentions());
     for (const value of ["false", "read-only"])
       assert.ok(!mentions("--set", `settings.remoteControl=${value}`));
+  });
+
+  it("adds monitoring and a certificate on request", () => {
+    const wanted = "monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example,tlsSecret=gpus";
+    const { stdout } = helm("template", "--api-versions", "monitoring.coreos.com/v1", "--set", wanted);
+    for (const part of [
+      "kind: PodMonitor",
+      "DekuperGpuFault",
+      "dekuper.json",
+      "pods/proxy",
+      'secretName: "gpus"',
+    ])
+      assert.ok(stdout.includes(part), part);
   });
 
   it("names the network file's coin in its alert", () => {

@@ -1,4 +1,4 @@
-/** A provider and a consumer behind real NAT, in network namespaces without a way out. */
+/** A provider, a consumer and the app on https behind real NAT, in network namespaces without a way out. */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -9,9 +9,11 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { type Daemon, makeResult, openNatMarket, peaksDuring, residentMiBOf } from "./nat/nat-market.ts";
+import { openOffice } from "./nat/office.ts";
+import { PUBLIC_HOST } from "./nat/routers.ts";
 
 /** The result's size. A relay carries 64 MiB without being asked to. */
-const MIB = sized(160, 1024);
+const MIB = sized(88, 1024);
 
 const folder = scratchFolder();
 const stack = new AsyncDisposableStack();
@@ -80,10 +82,10 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
   });
 
   it("hands that result over through a relay that offers it, within the owner's limit", async (t) => {
-    hub = await market.start("hub", { relay: { filesPerDay: sized("220Mi", "1300Mi") } });
+    hub = await market.start("hub", { relay: { filesPerDay: sized("100Mi", "1300Mi") } });
     assert.match(
       await until("the box is back at its relay", () => plan().catch(() => "")),
-      sized(/allows you 2\d\d/, /allows you 1\.3 ?Gi?B/),
+      sized(/allows you 1\d\d/, /allows you 1\.3 ?Gi?B/),
     );
     await fetchLarge(t, "relayed");
     assert.match(await market.consumer("fetch", "large", "--to", "again").said(1), /carry no more files/);
@@ -117,5 +119,47 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
     await market.stop("hub");
     assert.doesNotMatch(await plan(), /slow/);
     await fetchLarge(t, "mapped");
+  });
+});
+
+it("a page on a plain https host, with the strictest RPC, runs a task", { timeout: 1_800_000 }, async (t) => {
+  await market.stop("box");
+  await market.home.setNat("cone");
+  const { runInPage, tls } = await openOffice(t, market);
+  const rates = { vCpuHour: 0.1 };
+  const announce = [`/ip4/${PUBLIC_HOST}/tcp/4001`, `/ip4/${PUBLIC_HOST}/tcp/4002/ws`];
+
+  await t.test(
+    "by WebRTC Direct, at a node with the chart's settings, whose address outlasts a restart",
+    async () => {
+      const offerOf = async () => {
+        const { address } = await market.start(
+          "hub",
+          { rates, announce },
+          (offer) => offer.rates.vCpuHour === 100_000n,
+        );
+        return (await market.chain.deployer.market.node(address)).offer?.addresses;
+      };
+      const first = await offerOf();
+      assert.match(first?.[2] ?? "", /^\/ip4\/11\.0\.0\.1\/udp\/4001\/webrtc-direct\/certhash\/uEi/);
+      assert.deepEqual(await offerOf(), first);
+      assert.deepEqual(await runInPage("hub"), []);
+    },
+  );
+
+  await t.test("at a node without an open port, through such a relay", async () => {
+    await market.start("box", {}, ({ relays }) => relays !== undefined);
+    assert.deepEqual(await runInPage("box"), []);
+    await market.stop("box");
+  });
+
+  await t.test("by wss, at a node with a certificate", async () => {
+    const listen = ["/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/tcp/4002/ws"];
+    await market.start(
+      "hub",
+      { rates, announce, listen, tls },
+      ({ addresses }) => addresses[0]?.endsWith("/tls/ws") === true,
+    );
+    assert.deepEqual(await runInPage("hub"), [`wss://${PUBLIC_HOST}:4002/`]);
   });
 });
