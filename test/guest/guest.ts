@@ -33,7 +33,7 @@ const KERNEL_ARGUMENTS = [
 ];
 
 /** A virtual machine may offer a paravirtual KVM without the processor's support, under which a stock kernel hangs. */
-export function hasKvm(): boolean {
+function hasKvm(): boolean {
   try {
     accessSync("/dev/kvm", constants.W_OK);
     return /^flags.* (vmx|svm)\b/m.test(readFileSync("/proc/cpuinfo", "utf8"));
@@ -114,11 +114,6 @@ export class Guest implements AsyncDisposable {
     const former = await this.read("cat /proc/sys/kernel/random/boot_id");
     await this.start("root", "systemctl reboot").ended;
     await this.#untilBooted(former);
-  }
-
-  async powerOff(): Promise<void> {
-    await this.start("root", "systemctl poweroff").ended;
-    await this.#machine?.ended;
   }
 
   /** Whatever the guest's kernel has not written to the disk is lost. */

@@ -1,29 +1,36 @@
-/** The lab's guide on one machine with systemd and ufw, while its owner administers it. The member's laptop is outside the guest. */
+/**
+ * One machine with systemd, swap, ufw and Docker: first a local market, and then the lab's guide, while the owner administers the
+ * machine. The member's laptop is outside the guest.
+ */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { buildDapp } from "../../packages/provision/src/app.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
-import { noProgress } from "../../packages/provision/src/progress.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { until } from "../kit/until.ts";
 import { guideLine, invitationIn } from "../lab/guide.ts";
 import { Lan } from "../lab/lan.ts";
+import { stepsOf } from "../lab/steps.ts";
+import { tryLocalMarket } from "./desktop.ts";
 import { Guest } from "./guest.ts";
 
-const images = ["busybox", "torch", "dekuper"] as const;
+const images = ["busybox", "dekuper"] as const;
 await enterNewNetwork(async () => {
   await bundleCommand(undefined);
-  await Promise.all([
-    prepareCluster({ cacheDir: defaultCacheDir(), images }),
-    ensureGeth(),
-    buildDapp(noProgress),
-  ]);
+  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images }), ensureGeth()]);
 });
+
+const TASK = {
+  name: "train",
+  image: "busybox",
+  command: "exec sh train.sh",
+  inputs: ["train.sh"],
+  resources: { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "2h" },
+};
 
 const weightsAfter = (step: number): string =>
   step === 0
@@ -32,29 +39,25 @@ const weightsAfter = (step: number): string =>
         .update(`${weightsAfter(step - 1)} ${step}`)
         .digest("hex");
 
-it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
+it("a machine with Debian 13", { timeout: 3_600_000 }, async (t) => {
   await using lan = new Lan();
   await using guest = await Guest.start({ debian: 13, kernel: "fast", images });
   const member = await lan.machine("laptop");
-  await guest.read("ufw allow 22/tcp && ufw --force enable");
+  await guest.read("fallocate -l 1G /swap && chmod 600 /swap && mkswap /swap && swapon /swap");
+  await guest.read("ufw allow 22/tcp && ufw --force enable && systemctl start docker");
+  assert.match(await guest.read("iptables -S"), /-P INPUT DROP.*-P FORWARD DROP.*DOCKER-USER/s);
+  await tryLocalMarket(t, guest);
 
-  const step = async (name: string, work: () => Promise<void>): Promise<void> => {
-    let hasPassed = false;
-    await t.test(name, async () => {
-      await work();
-      hasPassed = true;
-    });
-    if (!hasPassed) assert.fail(await guest.read("journalctl --no-pager --lines=150 --unit='dekuper-*'"));
-  };
-  /** Types a line of the guide as the owner, and then the line that it prints for the firewall, if any. */
-  const type = async (words: string, invitation = ""): Promise<string> => {
-    const said = await guest.run("owner", guideLine(words).replace("INVITATION", invitation));
+  const step = stepsOf(t, () => guest.read("journalctl --no-pager --lines=150 --unit='dekuper-*'"));
+  /** Types a line of the guide as the owner, with more words in place of an invitation, and then the line that it prints for the firewall, if any. */
+  const type = async (words: string, more = ""): Promise<string> => {
+    const said = await guest.run("owner", `${guideLine(words).replace(" INVITATION", "")} ${more}`);
     const [opening] = /sudo ufw allow [\d,]+\/tcp/.exec(said) ?? [];
     if (opening !== undefined) await guest.run("owner", opening);
     return said;
   };
   const slowly = { intervalMs: 5_000, timeoutMs: 1_200_000 };
-  const training = async () => (await guest.read("pgrep -f '^\\S*python\\S* train.py' || true")) || undefined;
+  const training = async () => (await guest.read("pgrep -f '^sh train.sh' || true")) || undefined;
   /** Reads the log on the machine, so that no supervisor starts. */
   const untilLogged = (text: string) =>
     until(
@@ -75,14 +78,15 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
     return { number, hash };
   };
 
-  await step("is founded and joined, with the lines that open its ports", async () => {
-    const created = await type("market create");
+  await step("founds and joins a lab, with the lines that open its ports", async () => {
+    const created = await type("market create", "--images busybox,agent --no-app");
     assert.match(created, /firewall closes TCP port 4443/);
     assert.match(
       await type("node join", invitationIn(created)),
       /takes orders.*ufw allow 4001,4002,4003,4004\/tcp/,
     );
     assert.match(await guest.read("dekuper node status"), /isolation +user-namespace/);
+    assert.equal(await guest.read("cat /proc/$(pgrep '^pas(st|ta)')/attr/current"), "pasta (enforce)");
     await member.run(
       guideLine("market join").replace("INVITATION", invitationIn(await type("market invite --name"))),
     );
@@ -91,14 +95,13 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
   const inhibitors = () => guest.read("systemd-inhibit --list --no-legend");
   await step("does not suspend during a member's run, and accounts for it", async () => {
     assert.doesNotMatch(await inhibitors(), /Dekuper/);
-    cpSync(new URL("train.py", import.meta.url), join(member.home, "project/train.py"));
-    await member.run(
-      guideLine("run").replace(" -- ", " --cpu 1 --memory 1Gi --storage 1Gi --to result --detach -- "),
-    );
+    cpSync(new URL("train.sh", import.meta.url), join(member.home, "project/train.sh"));
+    writeFileSync(join(member.home, "project/task.yaml"), JSON.stringify(TASK));
+    await member.run("dekuper run task.yaml --yes --wait --to result --detach");
     await untilLogged("waiting at step 20");
     assert.match(await inhibitors(), /Dekuper .* sleep .* block/);
     assert.match(await guest.read("systemctl status --full dekuper.slice"), /node serve/);
-    assert.match(await guest.read("systemctl status --full dekuper.slice"), /train\.py/);
+    assert.match(await guest.read("systemctl status --full dekuper.slice"), /train\.sh/);
   });
 
   await step("keeps the run's process when its units restart", async () => {
@@ -127,28 +130,17 @@ it("a lab on one machine", { timeout: 3_600_000 }, async (t) => {
     await guest.cutPower();
     await guest.boot();
     assert.deepEqual(await block(head.number), head);
-    await untilLogged("began after step 30");
-    await untilLogged("waiting at step 50");
+    // A supervisor would give up a node that takes this long to start.
+    await until("the daemon", () => guest.read("curl -sf 127.0.0.1:9464/readyz || true"), slowly);
+    assert.match(await member.run("dekuper attach"), /began after step 30/);
+    assert.equal(
+      readFileSync(join(member.home, "project/result/output/weights.txt"), "utf8"),
+      weightsAfter(40),
+    );
+    await until("the end of the inhibitor", async () => !/Dekuper/.test(await inhibitors()), slowly);
   });
 
-  await step(
-    "ends the billing at a power-off, and the run's supervisor finishes it after the next boot",
-    async () => {
-      await using following = member.start("exec dekuper attach");
-      await following.until(/waiting at step 50/);
-      await guest.powerOff();
-      await following.until(/drained/);
-      await guest.boot();
-      assert.match(await following.said(), /began after step 50/);
-      assert.equal(
-        readFileSync(join(member.home, "project/result/output/weights.txt"), "utf8"),
-        weightsAfter(60),
-      );
-      await until("the end of the inhibitor", async () => !/Dekuper/.test(await inhibitors()), slowly);
-    },
-  );
-
-  await step("has the credits that were issued before the power cut, and is left", async () => {
+  await step("has the credits that were issued before the power cut, and leaves the lab", async () => {
     await until(
       "the last payment",
       async () => BigInt((await member.json("account show")).prepaid) === 0n,

@@ -12,17 +12,23 @@ export type Debian = 12 | 13;
 const listed = (path: string): string[] =>
   readFileSync(new URL(path, import.meta.url), "utf8").match(/^[^#\s]+/gm) ?? [];
 
-/** A guest reaches no archive, so it also gets what set-up and `market create` would install. */
+/** A guest reaches no archive, so it also gets what set-up would install, and Debian 13 what `market create` would. */
 const COMMON = [
   "linux-image-amd64 initramfs-tools systemd systemd-sysv libpam-systemd dbus udev kmod apparmor",
   "openssh-server sudo git curl procps",
   ...listed("../../packages/kubernetes/debian-packages.txt"),
-  ...listed("../../lab/src/images/debian-packages.txt"),
 ];
 
 const SYSTEMS = {
   12: { suite: "bookworm", packages: COMMON },
-  13: { suite: "trixie", packages: [...COMMON, "systemd-resolved ufw docker.io"] },
+  13: {
+    suite: "trixie",
+    packages: [
+      ...COMMON,
+      ...listed("../../lab/src/images/debian-packages.txt"),
+      "systemd-resolved ufw docker.io",
+    ],
+  },
 } as const;
 
 /** The initramfs needs only the modules of QEMU's disk. */

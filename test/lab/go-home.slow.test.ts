@@ -1,4 +1,4 @@
-/** Submit, and go home: a lab whose founder is its only workstation, with one card on the stand-in driver, and three members. */
+/** A lab whose founder is its only workstation, with two cards on the stand-in driver: shared folders, the queue, and idle GPUs. */
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,15 +7,18 @@ import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
 import type { LeaseStatus, NodeStatus } from "../../oracle/src/monitoring/status.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
-import { RTX_4090 } from "../gpu/driver/cards.ts";
 import { useStandInDriver } from "../gpu/driver/stand-in.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { until } from "../kit/until.ts";
 import { installTinyproxy } from "../provider/programs.ts";
+import { releaseIdleShell } from "./idle-gpus.ts";
 import { Lan } from "./lan.ts";
+import { as } from "./members.ts";
+import { DISKS, shareFolders } from "./shared-folders.ts";
+import { stepsOf } from "./steps.ts";
 
 await enterNewNetwork(async () => {
-  await useStandInDriver({ cards: [RTX_4090] });
+  await useStandInDriver();
   await bundleCommand(undefined);
   await Promise.all([
     prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox", "dekuper"] }),
@@ -24,12 +27,11 @@ await enterNewNetwork(async () => {
   ]);
 });
 
-const DISK = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt
-mkdir /mnt/datasets; echo "the lab's data" > /mnt/datasets/rows; echo closed > /mnt/datasets/gate`;
-const MEMBERS = ["ada", "bo", "cy"];
-/** Somebody else has the GPU first, because a member whose run has just ended goes to the back. */
-const HOLDER = "di";
-const RESOURCES = { gpu: 1, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
+const DATA = `echo "the lab's data" > datasets/rows; echo closed > datasets/gate`;
+const MEMBERS = ["ada", "bo"];
+/** Somebody else has the GPUs first, because a member whose run has just ended goes to the back. */
+const HOLDER = "cy";
+const RESOURCES = { gpu: 2, cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
 /** The workstation's founder, node and status page, and a port of the laptop. */
 const TARGETS = ["gpu1.example.org:4443", "192.168.77.11:4001", "192.168.77.11:9464", "192.168.77.21:4001"];
 const KNOCK = `(printf 'CONNECT %s HTTP/1.1\\r\\nHost: lab\\r\\n\\r\\n' $to; sleep 3000) | nc 127.0.0.1 29398 | (read -r answer; echo "$to $answer")`;
@@ -50,9 +52,6 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
   await using lan = new Lan();
   const [workstation, laptop] = [await lan.machine("gpu1"), await lan.machine("laptop")];
   const project = join(laptop.home, "project");
-  /** The members take turns at one laptop, each with a key and records of their own. */
-  const as = (member: string, words: string): string =>
-    `DEKUPER_STATE=~/${member} XDG_CONFIG_HOME=~/${member}/config dekuper ${words}`;
   const resultIn = (folder: string): string[] =>
     readFileSync(join(laptop.home, folder, "output/result"), "utf8").split("\n");
   const switchLaptopOff = async (): Promise<void> => {
@@ -66,30 +65,25 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
       .json<NodeStatus>();
     return status.leases.filter(({ phase, hiredAt }) => hiredAt !== undefined && phase !== "over");
   };
-  const step = async (name: string, work: () => Promise<void>): Promise<void> => {
-    let hasPassed = false;
-    await t.test(name, async () => {
-      await work();
-      hasPassed = true;
-    });
-    assert.ok(hasPassed, await workstation.run("grep -hv '\"level\":30' ~/node/service/*.log | tail -n 20"));
-  };
+  const step = stepsOf(t, () => workstation.run("grep -hv '\"level\":30' ~/node/service/*.log | tail -n 20"));
 
-  await workstation.run(DISK);
+  await workstation.run(`${DISKS}; ${DATA}`);
   const { invitation } = await workstation.json(
     "market create lab --host gpu1.example.org --images busybox,agent,dekuper --no-app --yes",
   );
-  await workstation.run(`dekuper node join ${invitation} --yes && dekuper node share /mnt/datasets`);
+  await workstation.run(`dekuper node join ${invitation} --yes`);
   for (const member of [HOLDER, ...MEMBERS]) {
     const invited = await workstation.json(`market invite --name ${member} --credits 100`);
     await laptop.run(as(member, `market join ${invited.invitation} --yes`));
   }
+  await shareFolders(t, workstation, laptop, HOLDER);
+
   for (const [name, settings] of Object.entries(TASKS)) {
     const task = { name, image: "busybox", resources: RESOURCES, ...settings };
     writeFileSync(join(project, `${name}.yaml`), JSON.stringify(task));
   }
   await laptop.run(as(HOLDER, "run hold.yaml --wait --detach --yes"));
-  await until("the GPU is taken", async () => (await leases()).length > 0, {
+  await until("the GPUs are taken", async () => (await leases()).some(({ gpus }) => gpus > 0), {
     intervalMs: 2_000,
   });
 
@@ -105,11 +99,11 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
   );
 
   await step(
-    "takes managed runs without further flags while its GPU is busy, and offers one at a terminal",
+    "takes managed runs without further flags while its GPUs are busy, and offers one at a terminal",
     async () => {
       for (const member of MEMBERS) {
         writeFileSync(join(project, "who"), `${member}\n`);
-        const isAsked = member === "cy";
+        const isAsked = member === "bo";
         const flags = isAsked ? "--wait" : "--managed";
         const run = laptop.start(as(member, `run train.yaml --detach ${flags}`), { hasTerminal: isAsked });
         for (const question of isAsked ? [/can\s+be\s+off\?.*\[y\/N\]/s, /in\s+total\?.*\[y\/N\]/s] : []) {
@@ -123,14 +117,12 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     },
   );
 
-  await t.test("shows a member who has the GPU, and who waits", async () => {
+  await t.test("shows a member who has the GPUs, and who waits", async () => {
     const board = () => laptop.run(as("bo", "gpus"));
-    await until("the last controller's ticket", async () => / 3 cy /.test(await board()), {
-      intervalMs: 2_000,
-    });
+    const isComplete = async () => / gpu1 2 bo .*/.exec(await board())?.input;
     assert.match(
-      await board(),
-      new RegExp(`24GB 1 1 0 .* gpu1 ${HOLDER} 1 .* 1 ada 1 .* gpu1 2 bo 1 .* gpu1 3 cy 1 `),
+      await until("the last controller's ticket", isComplete, { intervalMs: 5_000 }),
+      new RegExp(`24GB 2 2 0 .* gpu1 ${HOLDER} 2 .* 1 ada 2 .* gpu1 2 bo 2 `),
     );
   });
 
@@ -151,7 +143,7 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
 
   await step("runs them in their turn with the laptop off", async () => {
     await laptop.cutPower();
-    letEnd("hold ada bo");
+    letEnd("hold ada");
     await untilLeases("the last member's run, beside only its own controller", 2, 1);
   });
 
@@ -161,7 +153,7 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
       /1 controller of managed runs will stay/,
     );
     await untilLeases("the end of the drained run", 1, 0);
-    letEnd("cy");
+    letEnd("bo");
     await workstation.run("dekuper node resume");
     await untilLeases("the end of the controller", 0, 0);
   });
@@ -196,7 +188,12 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
     assert.deepEqual(answers, ["200", "200", "403", "403"], log);
   });
 
-  await step("admits a member and hands out a result through a proxy, with no other route", async () => {
+  await t.test(
+    "releases an idle shell for a waiting run, keeps one in use, and stops a run without load",
+    (t) => releaseIdleShell(t, workstation, laptop),
+  );
+
+  await t.test("admits a member and hands out a result through a proxy, with no other route", async () => {
     const relay = await lan.machine("gpu2");
     writeFileSync(join(relay.home, "project/proxy.conf"), "Port 3128\nBasicAuth ada secret\nLogLevel Info\n");
     await relay.start(`exec ${await installTinyproxy()} -d -c proxy.conf`).until(/Accepting connections/);
@@ -207,7 +204,16 @@ it("a lab with one workstation", { timeout: 1_800_000 }, async (t) => {
       `https_proxy=http://${login}@${relay.address}:3128 no_proxy= NO_PROXY=`;
     assert.match(await laptop.run(`${proxy("ada:wrong")} ${joining}`, 1), /The proxy \S+ refuses/);
     await laptop.run(`${proxy("ada:secret")} ${joining}`);
-    await laptop.run(`${proxy("ada:secret")} ${as("cy", "fetch train --to ~/from-home")}`);
-    assert.equal(resultIn("from-home")[1], "cy");
+    await laptop.run(`${proxy("ada:secret")} ${as("bo", "fetch train --to ~/from-home")}`);
+    assert.equal(resultIn("from-home")[1], "bo");
+  });
+
+  await t.test("keeps the shared folders' files when the workstation leaves", async () => {
+    const list = () => workstation.run("find /mnt -type f -size +0 | sort");
+    const before = await list();
+    await until("the end of all leases", async () => (await leases()).length === 0, { intervalMs: 2_000 });
+    await workstation.run("dekuper node leave --yes");
+    assert.equal(await list(), before);
+    assert.equal(before.trim().split(" ").length, 18);
   });
 });

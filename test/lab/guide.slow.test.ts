@@ -1,34 +1,57 @@
-/** Types the lines of docs/providers/lab.md on a founder, two workstations and a member's laptop, in a network without a way out. */
+/**
+ * Types the lines of docs/providers/lab.md in a network without a way out. The founder's machine sells CPUs, and its own name
+ * resolves to 127.0.1.1. The other workstation has two cards on the stand-in driver, and lives from a refused join, through a
+ * power cut, to its owner's cluster.
+ */
 
 import assert from "node:assert/strict";
-import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
-import { shellQuote } from "@dekuper/protocol";
+import { clusterLayout, clusterStatus, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { launchBrowser, looksRight, newProfile } from "../../frontend/test/browser.ts";
 import { logs } from "../../frontend/test/form-page.ts";
 import { orderRun } from "../../frontend/test/task-path.ts";
-import { parseUnit } from "../../lab/src/service/unit.ts";
+import { registryOf } from "../../lab/src/workstation/cluster.ts";
+import { serviceOf } from "../../lab/src/workstation/unit.ts";
 import { verifyUnit } from "../../lab/test/service/verify-unit.ts";
+import { loadConfig, networkOf, readDrain, readHoldings } from "../../oracle/src/index.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { buildDapp } from "../../packages/provision/src/app.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { noProgress } from "../../packages/provision/src/progress.ts";
+import { useStandInDriver } from "../gpu/driver/stand-in.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import type { Program } from "../kit/program.ts";
+import { GO, HOLD, smallTask } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { CHROMIUM } from "../lib/needs.ts";
 import { root } from "../lib/run-suite.ts";
+import { calling } from "./calling.ts";
 import { guideBlocks, invitationIn } from "./guide.ts";
-import { Lan, type Machine } from "./lan.ts";
+import { Lan } from "./lan.ts";
+import { signalDaemon, startUnit, unitsOf } from "./service.ts";
+import { stepsOf } from "./steps.ts";
 
 await enterNewNetwork(async () => {
+  await useStandInDriver();
   await bundleCommand(undefined);
   const cluster = prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox", "torch", "dekuper"] });
   await Promise.all([cluster, ensureGeth(), buildDapp(noProgress)]);
 });
+
+const NVIDIA_SMI = "/usr/bin/nvidia-smi";
+const NEW_ADDRESS = "192.168.77.99";
+const SCRIPTS = {
+  mesh: `if [ $NODE_RANK = 0 ]; then sleep 600 | nc -l -p 7000 > /tmp/heard & until grep 42 /tmp/heard; do sleep 1; done
+    else until echo heard $((6 * 7)) | nc worker-0 7000; do sleep 1; done; fi`,
+  hold: `trap "exit 0" TERM; echo note > /notes/note; nvidia-smi -L; ${HOLD}; echo 7 > $CHECKPOINT_DIR/step; sleep 3000 & wait`,
+  saver: `cd "$CHECKPOINT_DIR"; cat note && exit; trap 'echo saved at $((6 * 7)) > note; exit 1' TERM; echo begun; sleep 3000 & wait`,
+};
+/** For questions that start the command. */
+const slowly = { intervalMs: 5_000 };
 
 const unread = guideBlocks();
 
@@ -48,47 +71,77 @@ function installCommand(): string {
   return join(folder, "cli/bin/dekuper.mjs");
 }
 
-const unitsOf = ({ unitDir }: Machine): string[] => globSync(join(unitDir, "*.service"));
-
-/** Starts a unit's command in `/`, with only the variables that systemd would give it. */
-function startUnit(machine: Machine, file: string): Program {
-  const { command, env } = parseUnit(readFileSync(file, "utf8"));
-  const variables = Object.entries({ PATH: "/usr/sbin:/usr/bin", ...env }).map((pair) => pair.join("="));
-  return machine.start(`exec env -i ${[...variables, ...command].map(shellQuote).join(" ")}`, { cwd: "/" });
-}
-
-it("a lab shares two workstations, and has everything after a power cut", {
-  timeout: 3_600_000,
-}, async (t) => {
+it("a lab with two workstations", { timeout: 3_600_000 }, async (t) => {
   await using lan = new Lan();
-  const founder = await lan.machine("gpu1");
-  const workstations = [await lan.machine("gpu2"), await lan.machine("gpu3")] as const;
+  const [founder, machine] = [await lan.machine("gpu1"), await lan.machine("gpu2")];
   const member = await lan.machine("laptop", installCommand());
+  const files = workstationFiles(machine.env);
   const project = join(member.home, "project");
   const weightsIn = (folder: string) => readFileSync(join(project, folder, "output/weights.json"), "utf8");
-  const startedAt = Date.now();
-  const step = async (name: string, work: () => Promise<void>): Promise<void> => {
-    let hasPassed = false;
-    await t.test(name, async () => {
-      await work();
-      hasPassed = true;
-    });
-    assert.ok(hasPassed, "The remaining steps need this one.");
+  let service: Program | undefined;
+  const step = stepsOf(t, async () => service?.tail() ?? (await serviceOf(machine.env).lastLines()));
+  /** Writes a task file, and returns the line that runs it. */
+  const task = (...[name, ...rest]: Parameters<typeof smallTask>): string => {
+    writeFileSync(join(project, `${name}.yaml`), JSON.stringify(smallTask(name, ...rest)));
+    return `dekuper --yes run ${name}.yaml --wait`;
   };
+  const answering = async (line: string, answer: string, exitCode: number): Promise<string> => {
+    const program = machine.start(line, { hasTerminal: true });
+    await program.until(/\[y\/N\]/);
+    program.type(`${answer}\n`);
+    return program.said(exitCode);
+  };
+  const supervisor = async () => (await clusterStatus(files.cluster)).supervisorPid ?? assert.fail();
 
-  await step("the founder and each workstation need one command", async () => {
-    const [[create = ""], [joinNode = ""], [invite = ""]] = [
-      next("The founder"),
-      next("A workstation"),
-      next("The founder"),
-    ];
-    const created = await founder.run(create);
-    assert.match(created, /could rewrite/);
-    const [first, second] = [invitationIn(created), invitationIn(await founder.run(invite))];
-    await workstations[0].run(joinNode.replace("INVITATION", first));
-    assert.match(await workstations[1].run(joinNode.replace("INVITATION", first), 1), /used/);
-    await workstations[1].run(`echo ${second} | ${joinNode.replace("INVITATION", "-")}`);
-    const units = [founder, ...workstations].flatMap(unitsOf);
+  const [[create = ""], [joinNode = ""], [inviteNode = ""]] = [
+    next("The founder"),
+    next("A workstation"),
+    next("The founder"),
+  ];
+  const created = await founder.run(create);
+  assert.match(created, /could rewrite/);
+  const first = invitationIn(created);
+
+  await step("a join says what it would change, and changes nothing without a yes", async () => {
+    const said = await answering(`dekuper node join ${first}`, "n", 1);
+    assert.match(said, /sells 2x \S*RTX-4090 .*you keep .*dekuper-node\.service .*4001, 4002, 4003, 4004/);
+    assert.deepEqual([existsSync(files.folder), readdirSync(machine.unitDir)], [false, []]);
+  });
+
+  let node = "";
+  await step("a join that a power cut interrupted continues, with its invitation and flags", async () => {
+    const joining = machine.start(`${joinNode.replace("INVITATION", first)} --gpu-rate 3`);
+    await joining.untilFound("a starting cluster", () => existsSync(clusterLayout(files.cluster).kubeconfig));
+    await machine.cutPower();
+    await machine.boot();
+    assert.deepEqual((await founder.json("market members")).nodes, []);
+    // The launcher knows the node's folder by itself.
+    assert.match(
+      await machine.run("DEKUPER_NODE_DIR= ~/units/dekuper node status", 1),
+      /not finished joining/,
+    );
+    const { name, address, node: its } = await machine.json("node join --yes");
+    assert.deepEqual(
+      [name, address, loadConfig(files.config, {}).rates.gpuHour],
+      ["gpu2", machine.address, 3_000_000n],
+    );
+    assert.ok(!readFileSync(files.record, "utf8").includes(first));
+    assert.match(await machine.run("dekuper node status"), /machines .*2x .*4090.* isolation user-namespace/);
+    node = its;
+  });
+
+  const withoutCard = (invitation: string) =>
+    `DEKUPER_REAL_GPUS=none ${joinNode.replace("INVITATION", invitation)}`;
+  assert.match(await founder.run(withoutCard(first), 1), /used/);
+  const second = invitationIn(await founder.run(inviteNode));
+  const joined = await founder.start(`echo ${second} | ${withoutCard("-")}`, { hasTerminal: true }).said();
+  await t.test("the founder's own machine sells CPUs without a warning if it has no card", () => {
+    assert.match(joined, new RegExp(`sells CPUs only .*takes orders at ${founder.address}`));
+    assert.doesNotMatch(joined, /device plugin/);
+  });
+
+  await t.test("the founder and both workstations have valid units", async () => {
+    const units = [founder, machine].flatMap(unitsOf);
     assert.equal(units.length, 3);
     for (const unit of units) await verifyUnit(unit);
   });
@@ -113,25 +166,20 @@ it("a lab shares two workstations, and has everything after a power cut", {
   let moved = "";
   await step("an owner takes a workstation back, and the run ends on the other", async () => {
     cpSync(new URL("train.py", import.meta.url), join(project, "train.py"));
-    writeFileSync(join(project, "pause"), "");
-    const run = member.start(train);
+    const run = member.start(train.replace(" -- ", " --to ../moved -- "));
     await run.until(/halfway$/m);
-    t.diagnostic(`${Math.round((Date.now() - startedAt) / 1000)} s from the first command to a training run`);
-    const { node } = await member.json("show");
-    const { nodes } = await founder.json("market members");
-    const { name } = nodes.find(({ address }: { address: string }) => address === node);
-    const owner = workstations.find((machine) => machine.name === name) ?? assert.fail(name);
+    assert.notEqual((await member.json("show")).node, node, "The founder's machine is cheaper.");
     const [drain = "", status = ""] = next("A workstation");
-    await owner.run(drain);
-    assert.match(await owner.run(status), /drain/);
+    await founder.run(drain);
+    assert.match(await founder.run(status), /drain/);
     assert.match(await run.said(), /resuming after step 20/);
     const ended = await member.json("show");
-    assert.notEqual(ended.node, node);
+    assert.equal(ended.node, node);
     moved = ended.taskId;
-    for (const line of next("A workstation")) await owner.run(line);
+    for (const line of next("A workstation")) await founder.run(line);
   });
 
-  await step("the member launches from the app, without signing in", async () => {
+  await t.test("the member launches from the app, without signing in", async () => {
     await using site = member.start(`exec ${app}`);
     const link = await site.untilFound("a link", () => /^http:.*$/m.exec(site.stdout())?.[0]);
     const chromium = join(member.home, "bin/browser");
@@ -155,62 +203,197 @@ it("a lab shares two workstations, and has everything after a power cut", {
     assert.equal(await page.evaluate(`JSON.stringify(localStorage).includes("${key}")`), false);
   });
 
-  await step("balances, nodes and results survive a kill of every process", async () => {
-    await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
-    const [list = "", ...more] = next("The founder");
-    assert.match(await founder.run(list), /student.*gpu2.*gpu3/);
-    await founder.run("echo a long enough password > password");
-    for (const line of more) await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
-    const books = async () => {
-      const { members, nodes } = await founder.json("market members");
-      return JSON.stringify([members, nodes], ["name", "address", "balance", "spent", "earned"]);
-    };
-    const before = await books();
-    const [[student], nodes] = JSON.parse(before);
-    const earned = nodes.map((node: { earned: string }) => BigInt(node.earned));
-    assert.ok(earned[0] > 0n && earned[1] > 0n);
-    assert.equal(BigInt(student.balance) + earned[0] + earned[1], 150_000_000n);
-
-    const machines = [member, ...workstations, founder];
-    for (const machine of machines) await machine.cutPower();
-    const services: Program[] = [];
-    // The workstations come up before the founder's machine.
-    for (const machine of machines) {
-      await machine.boot();
-      services.push(...unitsOf(machine).map((unit) => startUnit(machine, unit)));
-    }
-    for (const machine of workstations)
-      await until(
-        `${machine.name} to take orders`,
-        async () => (await machine.run("dekuper node status || true")).includes("takes orders"),
-        { intervalMs: 5_000, context: () => services.map((service) => service.tail()).join("\n") },
-      );
-    assert.equal(await books(), before);
-    await member.run(`dekuper fetch ${moved} --to ../moved`);
-    rmSync(join(project, "pause"));
-    assert.doesNotMatch(await member.run(train.replace(" -- ", " --to ../straight -- ")), /resuming/);
-    assert.equal(weightsIn("../moved"), weightsIn("../straight"));
+  await t.test("the workers of both workstations reach each other", async () => {
+    assert.match(await member.run(task("mesh", SCRIPTS.mesh, { providers: 2, workers: 2 })), /heard 42/);
   });
 
-  await step("a removed member keeps credits and results, and cannot launch", async () => {
-    await until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n);
-    const { free } = await member.json("account show");
-    for (const line of next("The founder")) await founder.run(line);
-    await until("a refusal", async () => /member/.test(await member.run("dekuper plan -- true || true")));
-    assert.match(await member.run(`! ${train}`), /member/);
+  await t.test("a task that may reach the Internet does not reach the workstations", async () => {
+    const targets = [`${founder.address}:4002`, `${machine.address}:4002`];
+    for (const target of targets) await member.run(`: < /dev/tcp/${target.replace(":", "/")}`);
+    const script = `set +e; proxy=$(echo \${HTTPS_PROXY#*//} | tr :/ '  '); for target in ${targets.join(" ")}; do
+      (printf 'GET / HTTP/1.0\\r\\n\\r\\n'; sleep 2) | timeout 5 nc $(echo $target | tr : ' ')
+      (printf 'CONNECT %s HTTP/1.1\\r\\nHost: %s\\r\\n\\r\\n' $target $target; sleep 2) | timeout 5 nc $proxy; done; true`;
+    const said = await member.run(task("outside", script, { network: ["*"] }));
+    assert.deepEqual([...new Set(said.match(/(?<=HTTP\/1\.\d )\d{3}/g))], ["403"], said);
+  });
+
+  const [[list = "", ...more], [remove = ""], [leave = ""]] = [
+    next("The founder"),
+    next("The founder"),
+    next("A workstation"),
+  ];
+  assert.deepEqual(unread, []);
+  const untilPaid = () =>
+    until("the last payment", async () => BigInt((await member.json("account show")).prepaid) === 0n, slowly);
+  await step("the founder looks after the lab, which stays when that machine stops selling", async () => {
+    await untilPaid();
+    assert.match(await founder.run(list), /student.*(gpu1.*gpu2|gpu2.*gpu1)/);
+    await founder.run("echo a long enough password > password");
+    for (const line of more) await founder.run(`export DEKUPER_PASSWORD_FILE=password; ${line}`);
+    await founder.run(leave);
+    assert.deepEqual(readdirSync(founder.unitDir), ["dekuper-market-lab.service"]);
+  });
+
+  const untilStarts = (count: number) =>
+    until(
+      `start ${count} of the run`,
+      async () => (await member.run("dekuper logs hold || true")).match(/GPU 0: .*?4090/g)?.length === count,
+      { ...slowly, context: () => service?.tail() ?? "" },
+    );
+  await step(
+    "a workstation is not upgraded under a run, and keeps its cluster when only its daemon is killed",
+    async () => {
+      await member.run(`${task("hold", SCRIPTS.hold, { gpu: 1, volumes: { notes: "/notes" } })} --detach`);
+      await untilStarts(1);
+      assert.match(await machine.run("dekuper node join --yes", 1), /would interrupt 1 run/);
+      const before = await supervisor();
+      signalDaemon(machine, "SIGKILL");
+      service = startUnit(machine);
+      await service.until(/oracle-started/);
+      assert.equal(await supervisor(), before);
+    },
+  );
+
+  await founder.cutPower();
+  await t.test("a member reaches a run while the founder's machine is off", async () => {
+    assert.match(await member.run("dekuper logs hold"), /GPU 0.*chain is down/);
+    await member.run(`dekuper shell hold -- sh -c 'touch ${GO}'`);
+    const saved = join(project, "../saved/output/step");
+    const isFetched = async () =>
+      (await member.start("rm -rf ../saved; dekuper fetch hold --checkpoint --to ../saved").ended) === 0 &&
+      existsSync(saved);
+    await until("the checkpoint", isFetched, slowly);
+    assert.equal(readFileSync(saved, "utf8"), "7\n");
+  });
+
+  await step(
+    "a workstation restarts its run after a power cut, with another address and a late driver",
+    async () => {
+      // Without its supervisor, nothing moves or fetches the run.
+      await member.cutPower();
+      await member.boot();
+      await machine.cutPower();
+      renameSync(NVIDIA_SMI, `${NVIDIA_SMI}.late`);
+      await machine.boot(NEW_ADDRESS);
+      service = startUnit(machine);
+      await service.until(/Waiting for NVIDIA's driver/);
+      renameSync(`${NVIDIA_SMI}.late`, NVIDIA_SMI);
+      await service.until(/RPC_UNAVAILABLE/);
+      await founder.boot();
+      startUnit(founder);
+      await service.until(/oracle-started/);
+      await untilStarts(2);
+      assert.match(await machine.run("dekuper node status"), new RegExp(`reached at ${NEW_ADDRESS}`));
+    },
+  );
+
+  await step("a leave ends the runs, and names what members would lose", async () => {
+    await answering("dekuper node leave", "n", 1);
+    const { runs } = readHoldings(files.state);
+    assert.deepEqual([readDrain(files.state), runs.length], [undefined, 1]);
+    assert.match(await machine.run(leave, 1), /newest work of 1 run/);
+    const run = runs[0]?.taskId.slice(0, 10);
+    assert.match(
+      await answering("dekuper node leave", "n", 1),
+      new RegExp(`unfetched result ${run} .*volume of .* ${run}`),
+    );
+  });
+
+  await t.test("credits, earnings and results have survived the power cut", async () => {
+    await untilPaid();
+    const { members, nodes } = await founder.json("market members");
+    const [one = 0n, other = 0n] = nodes.map(({ earned }: { earned: string }) => BigInt(earned));
+    assert.ok(one > 0n && other > 0n);
+    assert.equal(BigInt(members[0].balance) + one + other, 150_000_000n);
     await member.run(`dekuper fetch ${moved} --to ../again`);
-    assert.equal(weightsIn("../again"), weightsIn("../straight"));
+    assert.equal(weightsIn("../again"), weightsIn("../moved"));
+  });
+
+  await step("a workstation starts a cluster again whose supervisor was killed", async () => {
+    process.kill(await supervisor(), "SIGKILL");
+    await service?.until(/oracle-started.*oracle-started/s);
+    assert.equal((await clusterStatus(files.cluster)).phase, "ready");
+  });
+
+  const registry = registryOf(networkOf(loadConfig(files.config, {})));
+  await step("a workstation that leaves keeps nothing but its keys", async () => {
+    await answering("dekuper node leave", "y", 0);
+    await service?.output();
+    service = undefined;
+    assert.deepEqual(
+      [readdirSync(files.folder), readdirSync(machine.unitDir)],
+      [["keystore.json", "owner-key", "password"], []],
+    );
+    assert.equal((await clusterStatus(files.cluster)).phase, "none");
+    assert.doesNotMatch(await machine.run("ip link; ip netns; ss -ltun"), /dkp|:(400\d|9464)\b/);
+  });
+
+  const own = clusterLayout(join(machine.home, "own"));
+  await using _own = {
+    [Symbol.asyncDispose]: async () =>
+      void (await machine.run(calling("src/index.ts", "stopCluster", own.stateDir))),
+  };
+  await step("it joins again on its owner's cluster", async () => {
+    const options = {
+      name: "own",
+      stateDir: own.stateDir,
+      cacheDir: defaultCacheDir(),
+      images: [],
+      registry,
+    };
+    await machine.run(calling("src/index.ts", "startCluster", options));
+    const joining = machine.start(`dekuper --json node join ${first} --kubeconfig ${own.kubeconfig} --yes`);
+    assert.equal((await joining.json()).node, node);
+    assert.match(joining.stderr(), /copy \S+certs\.d\/lab\.dekuper\.internal/);
+    assert.match(joining.stderr(), /config_path/);
+    assert.equal(existsSync(files.cluster), false);
+    assert.match(await machine.run("dekuper node share /mnt", 1), /join again without --kubeconfig/);
+    await machine.run("dekuper node withdraw all --yes");
+    assert.match(readFileSync(serviceOf(machine.env).file, "utf8"), /^After=multi-user.target$/m);
+  });
+
+  await step("its runs save there when the daemon is stopped while it waits for the chain", async () => {
+    await member.run(`${task("saver", SCRIPTS.saver)} --to ../resumed --detach`);
+    await until(
+      "the command",
+      async () => /begun/.test(await member.run("dekuper logs saver || true")),
+      slowly,
+    );
+    await member.cutPower();
+    await founder.cutPower();
+    signalDaemon(machine, "SIGKILL");
+    service = startUnit(machine);
+    await service.until(/RPC_UNAVAILABLE/);
+    signalDaemon(machine, "SIGTERM");
+    assert.match(await service.said(), /snapshot-taken.*The runs have saved/);
+
+    await founder.boot();
+    startUnit(founder);
+    service = startUnit(machine);
+    await service.until(/oracle-started/);
+    await member.boot();
+    assert.match(await member.run("dekuper attach saver"), /saved at 42/);
+    await until("the end of the lease", () => readHoldings(files.state).runs.length === 0);
+  });
+
+  await t.test("a removed member keeps credits and results, and cannot launch", async () => {
+    await untilPaid();
+    const { free } = await member.json("account show");
+    await founder.run(remove);
+    await until(
+      "a refusal",
+      async () => /member/.test(await member.run("dekuper plan -- true || true")),
+      slowly,
+    );
+    assert.match(await member.run(`! ${train}`), /member/);
+    await member.run("dekuper fetch saver --to ../removed");
     assert.equal((await member.json("account show")).free, free);
   });
 
-  await step("a workstation leaves, and keeps its keys", async () => {
-    const [machine] = workstations;
-    for (const line of next("A workstation")) await machine.run(line);
-    const has = (name: string) => existsSync(join(machine.home, "node", name));
-    assert.deepEqual(
-      [unitsOf(machine), has("cluster"), has("state"), has("keystore.json")],
-      [[], false, false, true],
-    );
-    assert.deepEqual(unread, []);
+  await t.test("a workstation leaves without the founder, and spares its owner's cluster", async () => {
+    await founder.cutPower();
+    assert.match(await machine.run("dekuper node status", 1), /waits for it.*runs 0 active/);
+    await machine.run(leave);
+    assert.equal((await clusterStatus(own.stateDir)).phase, "ready");
   });
 });

@@ -11,9 +11,9 @@ import { serveSelfSigned } from "../../packages/protocol/test/tls-server.ts";
 
 it("containerd pulls a lab's images", async (t) => {
   const cache = { cacheDir: defaultCacheDir() };
-  const { binDir } = await prepareCluster({ ...cache, images: ["busybox", "torch"] });
+  const { binDir } = await prepareCluster({ ...cache, images: ["busybox"] });
   const [folder, root, configDir] = [scratchFolder(), scratchFolder(), scratchFolder()];
-  const images = await installImages(folder, cache);
+  const images = await installImages(folder, { ...cache, names: ["busybox", "agent", "dekuper"] });
   const { server, lab } = await serveSelfSigned(t, registryHandler(folder));
   const asked = new Set<string | undefined>();
   server.on("request", ({ url = "" }) => asked.add(url.split("/")[2]));
@@ -25,15 +25,15 @@ it("containerd pulls a lab's images", async (t) => {
     await t.test("from no server with another certificate", async (t) => {
       const other = await serveSelfSigned(t, registryHandler(folder));
       await assert.rejects(pull(other.lab.url), {
-        message: /^cannot pull the image torch from \S+ tls: .*certificate/,
+        message: /^cannot pull the image busybox from \S+ tls: .*certificate/,
       });
     });
 
     await t.test("over TLS, except one that it has by digest", async () => {
       await importImage(binDir, containerdSocket, await ensureImage("busybox", cache));
       await pull();
-      assert.deepEqual([...asked], ["torch", "agent", "dekuper"]);
-      for (const file of ["usr/lib/python3/dist-packages/torch", "bin/node", "opt/dekuper"])
+      assert.deepEqual([...asked], ["agent", "dekuper"]);
+      for (const file of ["bin/node", "opt/dekuper"])
         assert.equal(globSync(`*.overlayfs/snapshots/*/fs/${file}`, { cwd: root }).length, 1, file);
     });
 

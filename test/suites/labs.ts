@@ -1,8 +1,17 @@
 /** Labs, providers and the npm packages, installed as their guides say. */
-import type { Suite } from "../lib/suite.ts";
+import type { Need, Suite } from "../lib/suite.ts";
 import { eachFile, nodeTests } from "../lib/test-files.ts";
-import { lightPods, realPods } from "./needs.ts";
+import { lightPods, realPods, standInDriver } from "./needs.ts";
 
+const inLan: readonly Need[] = [...realPods, "geth", "program:ip", "program:curl"];
+
+/** What the embedded Kubernetes asks of the kernel, systemd and the firewall. */
+const ON_THE_KERNEL = [
+  "packages/machine/probe.sh",
+  "packages/kubernetes/binaries",
+  ...["control-plane", "machine", "network"].map((name) => `packages/kubernetes/src/${name}`),
+];
+const LAB_CHAIN = ["lab/src/chain", "packages/provision/geth"];
 /** How the command gets onto a machine, and starts there. */
 const INSTALLATION = [
   "package-lock.json",
@@ -15,29 +24,91 @@ const INSTALLATION = [
 export const labSuites: readonly Suite[] = [
   eachFile(
     { group: "guest", files: ["test/guest/*.slow.test.ts"], needs: ["kubernetes", "guests", "program:ssh"] },
-    { lab: { needs: ["kubernetes", "guests", "geth", "program:ssh", "program:curl"] } },
+    {
+      lab: {
+        needs: ["kubernetes", "guests", "geth", "program:ssh", "program:curl"],
+        subject: [
+          ...ON_THE_KERNEL,
+          "lab/src/service",
+          ...["serve", "shutdown", "systemd", "unit"].map((name) => `lab/src/workstation/${name}.ts`),
+          "oracle/src/leases/shutdown.ts",
+          "devnet/market/src/sudo.ts",
+          "packages/provision/src/trial.ts",
+        ],
+      },
+      "stock-kernel": { subject: ON_THE_KERNEL },
+    },
   ),
   eachFile(
     { group: "provider", files: ["test/provider/*.test.ts"], needs: realPods },
     {
-      chart: { needs: ["go"] },
-      "found-a-market": { needs: [...realPods, "geth"] },
-      guide: { needs: [...realPods, "geth", "chromium"] },
-      https: { needs: [...realPods, "chromium"] },
-      monitoring: { needs: ["contracts", "go", "program:apt-get"] },
+      chart: { needs: ["go"], subject: ["deploy/chart", "oracle/src/config"] },
+      "found-a-market": {
+        needs: [...realPods, "geth", "program:curl"],
+        subject: [
+          "deploy",
+          ...["found-a-market", "install", "operate"].map((page) => `docs/providers/${page}.md`),
+          ...["images", "images.ts", "stage.ts", "chart.ts", "founding", "found-market.ts"].map(
+            (name) => `scripts/${name}`,
+          ),
+          "cli/src/commands/node",
+          "oracle/src/monitoring/doctor",
+          "oracle/src/startup",
+        ],
+      },
+      monitoring: {
+        needs: ["contracts", "go", "program:apt-get"],
+        subject: ["deploy/chart/files", "oracle/src/monitoring"],
+      },
+      nat: {
+        needs: [...realPods, "chromium"],
+        subject: [
+          "oracle/src/peers/reach",
+          "packages/client/src/peer",
+          "packages/protocol/src/node/data-channels.ts",
+          "scripts/site.ts",
+        ],
+      },
     },
-  ),
-  eachFile(
-    { group: "lab", files: ["lab/test/integration/*.test.ts"], needs: [...lightPods, "geth"] },
-    { released: { needs: [...lightPods, "geth", "git-history"] } },
   ),
   eachFile(
     {
       group: "lab",
-      files: ["test/lab/*.slow.test.ts"],
-      needs: [...realPods, "geth", "program:ip", "program:systemd-analyze", "chromium"],
+      files: ["lab/test/integration/*.test.ts"],
+      needs: [...lightPods, "geth"],
+      subject: [...LAB_CHAIN, "lab/src/founder"],
     },
-    { upgrade: { needs: [...realPods, "geth", "program:ip", "git-history"] } },
+    {
+      chain: { subject: LAB_CHAIN },
+      membership: { subject: ["lab/src/membership", "cli/src/commands/market"] },
+      outage: { subject: [...LAB_CHAIN, "lab/src/founder/restore.ts", "oracle/src/chain"] },
+      released: { needs: [...lightPods, "geth", "git-history"] },
+    },
+  ),
+  eachFile(
+    { group: "lab", files: ["test/lab/*.slow.test.ts"], needs: inLan },
+    {
+      cluster: {
+        subject: [...ON_THE_KERNEL, "lab/src/workstation/cluster.ts", "packages/provision/src/trial.ts"],
+      },
+      "go-home": {
+        needs: [...inLan, ...standInDriver],
+        subject: [
+          "lab/src/sharing",
+          "packages/kubernetes/binaries/gpus",
+          "oracle/src/offers/queue",
+          "oracle/src/leases/waste",
+          "oracle/src/cluster/shared-folders.ts",
+          "packages/kubernetes/src/shared-folders.ts",
+        ],
+      },
+      guide: {
+        needs: [...inLan, ...standInDriver, "program:systemd-analyze", "chromium"],
+        subject: ["lab/src", "docs/providers/lab.md"],
+      },
+      images: { needs: ["kubernetes"], subject: ["lab/src/images", "packages/kubernetes/src/images"] },
+      upgrade: { needs: [...realPods, "geth", "program:ip", "git-history"] },
+    },
   ),
   nodeTests({
     group: "packages",

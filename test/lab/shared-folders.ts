@@ -2,22 +2,15 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "node:test";
-import { clusterLayout, defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
+import type { TestContext } from "node:test";
+import { clusterLayout } from "@dekuper/kubernetes";
 import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { workingCluster } from "../../lab/src/workstation/cluster.ts";
-import { bundleCommand } from "../../packages/provision/src/checkout.ts";
-import { ensureGeth } from "../../packages/provision/src/geth.ts";
-import { enterNewNetwork } from "../kit/own-network.ts";
-import { Lan } from "./lan.ts";
-
-await enterNewNetwork(async () => {
-  await bundleCommand(undefined);
-  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] }), ensureGeth()]);
-});
+import type { Machine } from "./lan.ts";
+import { as } from "./members.ts";
 
 /** Like NFS, ramfs has no ID-mapped mounts. The user 1000 is the one that a pod without a user namespace runs as. */
-const DISKS = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt; cd /mnt
+export const DISKS = `set -e; umask 022; mkdir ~/disk; mount --bind ~/disk /mnt; cd /mnt
 mkdir datasets team remote datasets/disk2
 mount -t tmpfs -o mode=777 disk2 datasets/disk2; mount -t ramfs -o mode=777 remote remote
 for folder in datasets datasets/disk2 team remote; do
@@ -34,26 +27,24 @@ const RESOURCES = { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "10m" }
 const found = (label: string, log: string): string[] =>
   [...log.matchAll(new RegExp(`${label}:(/?\\w[\\w/:]*)`, "g"))].map(([, path = ""]) => path);
 
-it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
-  await using lan = new Lan();
-  const [machine, member] = [await lan.machine("gpu1"), await lan.machine("laptop")];
+/** The workstation has joined with `DISKS`, and shares nothing yet. It shares /mnt/datasets afterwards. `name` is a member on the laptop. */
+export async function shareFolders(
+  t: TestContext,
+  machine: Machine,
+  laptop: Machine,
+  name: string,
+): Promise<void> {
   const files = workstationFiles(machine.env);
-  const project = join(member.home, "project");
-  await machine.run(DISKS);
-  const { invitation } = await machine.json(
-    "market create lab --host gpu1.example.org --no-app --images busybox,agent --yes",
-  );
-  await machine.run(`DEKUPER_REAL_GPUS=none dekuper node join ${invitation} --yes`);
-  await member.run(
-    `dekuper --yes market join ${(await machine.json("market invite --name ada --credits 50")).invitation}`,
-  );
+  const project = join(laptop.home, "reader");
+  mkdirSync(project);
+  const type = (words: string): Promise<string> => laptop.run(`cd ${project}; ${as(name, words)}`);
   const writeTask = (command: string): void =>
     writeFileSync(
       join(project, "task.yaml"),
       JSON.stringify({ name: "reader", image: "busybox", command, inputs: ["."], resources: RESOURCES }),
     );
 
-  await t.test("refuses the node's keys, and the folders of a pod", async () => {
+  await t.test("refuses to share the node's keys, and the folders of a pod", async () => {
     await machine.run("mkdir /mnt/all && mount --bind ~ /mnt/all");
     assert.match(await machine.run("dekuper node share /mnt/all", 1), /Dekuper keeps keys in/);
     await machine.run("umount /mnt/all");
@@ -61,18 +52,12 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
     assert.deepEqual(await machine.json("node share"), { folders: [] });
   });
 
-  await t.test("lists the folders in the node's offer", async () => {
+  await t.test("lists the shared folders for members and for their owner", async () => {
     assert.match(await machine.run("dekuper node share /mnt/datasets/"), /New tasks find \/mnt\/datasets at/);
     await machine.run(
       "dekuper node share /mnt/team --user 1000 --group 4242 --yes && dekuper node share /mnt/remote",
     );
-    assert.match(
-      await member.run("dekuper node status all"),
-      /gpu1 shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
-    );
-  });
-
-  await t.test("lists them for their owner", async () => {
+    assert.match(await type("node status all"), /gpu1 shares \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/);
     assert.match(
       await machine.run("dekuper node share"),
       /datasets the world-readable files .*team .* the group 4242/,
@@ -81,7 +66,7 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
 
   await t.test("warns before the order of paths that a task would not find", async () => {
     writeTask("cat /mnt/datasets/opne /mnt/datasets/roots /data/imagenet /mnt/team/groups");
-    const said = await member.run("dekuper run task.yaml --dry-run");
+    const said = await type("run task.yaml --dry-run");
     assert.match(
       said,
       /opne, which no workstation has.*roots, which tasks may not read.*imagenet, which no workstation shares/,
@@ -89,39 +74,33 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
     assert.doesNotMatch(said, /names \/mnt\/team/);
   });
 
-  await t.test(
-    "survive an upgrade, and let a task read only what is open to it, and write nothing",
-    async () => {
-      await machine.run("dekuper node join --yes");
-      mkdirSync(join(project, "data"));
-      symlinkSync("/mnt/datasets/disk2", join(project, "data/set"));
-      writeTask(
-        `${PROBE}; cat data/set/open /mnt/datasets/open > /output/copy; id -u; cat /proc/self/uid_map`,
-      );
-      const log = await member.run("dekuper run task.yaml --yes --wait --to ../result");
-      assert.deepEqual(found("READ", log), [
-        "datasets/open",
-        "datasets/disk2/open",
-        "team/open",
-        "team/owners",
-        "team/groups",
-        "remote/open",
-      ]);
-      assert.deepEqual(found("WROTE", log), []);
-      assert.match(log, / 0 0 \d{5,} 65536/, "The task is still root of a user namespace.");
-      assert.equal(
-        readFileSync(join(member.home, "result/output/copy"), "utf8"),
-        "datasets/disk2/open\ndatasets/open\n",
-      );
-      assert.match(
-        await member.run("dekuper verify ../result"),
-        /Unverified inputs: the task could read the shared folders \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
-      );
-    },
-  );
+  await t.test("lets a task read only what is open to it in them, and write nothing", async () => {
+    mkdirSync(join(project, "data"));
+    symlinkSync("/mnt/datasets/disk2", join(project, "data/set"));
+    writeTask(`${PROBE}; cat data/set/open /mnt/datasets/open > /output/copy; id -u; cat /proc/self/uid_map`);
+    const log = await type("run task.yaml --yes --wait --to ../result");
+    assert.deepEqual(found("READ", log), [
+      "datasets/open",
+      "datasets/disk2/open",
+      "team/open",
+      "team/owners",
+      "team/groups",
+      "remote/open",
+    ]);
+    assert.deepEqual(found("WROTE", log), []);
+    assert.match(log, / 0 0 \d{5,} 65536/, "The task is still root of a user namespace.");
+    assert.equal(
+      readFileSync(join(laptop.home, "result/output/copy"), "utf8"),
+      "datasets/disk2/open\ndatasets/open\n",
+    );
+    assert.match(
+      await type("verify ../result"),
+      /Unverified inputs: the task could read the shared folders \/mnt\/datasets, \/mnt\/remote, \/mnt\/team/,
+    );
+  });
 
   await t.test(
-    "give a pod nothing that the owner has not listed, and hide the files of its user",
+    "gives a pod no folder that the owner has not listed, and hides the files of its user",
     async () => {
       await machine.run("dekuper node unshare /mnt/team");
       const { binDir } = workingCluster(files) ?? assert.fail();
@@ -149,12 +128,4 @@ it("a workstation's shared folders", { timeout: 1_200_000 }, async (t) => {
       );
     },
   );
-
-  await t.test("keep their files when the workstation leaves", async () => {
-    const list = () => machine.run("find /mnt -type f -size +0 | sort");
-    const before = await list();
-    await machine.run("dekuper node leave --yes");
-    assert.equal(await list(), before);
-    assert.equal(before.trim().split(" ").length, 16);
-  });
-});
+}

@@ -1,3 +1,0 @@
-import { describeStockKernel } from "./stock-kernel.ts";
-
-await describeStockKernel(12, /^6\.1\./);

@@ -1,3 +1,0 @@
-import { describeStockKernel } from "./stock-kernel.ts";
-
-await describeStockKernel(13, /^6\.12\./);
