@@ -64,7 +64,7 @@ export const labSuites: readonly Suite[] = [
         needs: [...realPods, "chromium"],
         subject: [
           "oracle/src/peers/reach",
-          "packages/client/src/peer",
+          "packages/client/src/transport",
           "packages/protocol/src/node/data-channels.ts",
           "scripts/site.ts",
         ],
@@ -107,7 +107,17 @@ export const labSuites: readonly Suite[] = [
         subject: ["lab/src", "docs/providers/lab.md"],
       },
       images: { needs: ["kubernetes"], subject: ["lab/src/images", "packages/kubernetes/src/images"] },
-      upgrade: { needs: [...realPods, "geth", "program:ip", "git-history"] },
+      upgrade: {
+        needs: [...inLan, "git-history"],
+        subject: [
+          "lab/src/workstation",
+          "lab/src/founder",
+          "oracle/src/leases/upgrade.ts",
+          "packages/kubernetes/binaries",
+          "packages/kubernetes/src/images/pull.ts",
+          "packages/provision/geth",
+        ],
+      },
     },
   ),
   nodeTests({
