@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { join } from "node:path";
 import { shellQuote } from "@dekuper/protocol";
+import { startInPool } from "./command-pool.ts";
 import { until } from "./until.ts";
 
 export type Env = Readonly<Record<string, string>>;
@@ -14,6 +15,8 @@ export interface ProgramOptions {
   readonly hasTerminal?: boolean;
   /** Runs the program as somebody else, who has only the variables of this `env`. */
   readonly as?: Pick<SpawnOptions, "uid" | "gid" | "env">;
+  /** For the checkout's command: runs it in a process of `command-pool.ts`. */
+  readonly isPooled?: boolean;
 }
 
 /** The developer's own settings, and what npm, CI and the test runner leave behind. They would change what a command does. */
@@ -47,13 +50,15 @@ export class Program implements AsyncDisposable {
       `stty cols 80 -echo; exec ${this.#line}`,
       "/dev/null",
     ];
-    this.child = spawn(hasTerminal ? "script" : file, hasTerminal ? inScript : args, {
-      cwd,
-      env: environmentWith({ NO_COLOR: "1", ...env }),
-      stdio: [hasTerminal ? "pipe" : "ignore", "pipe", "pipe"],
-      detached: true,
-      ...options.as,
-    });
+    const place = { cwd, env: environmentWith({ NO_COLOR: "1", ...env }) };
+    this.child = options.isPooled
+      ? startInPool({ ...place, args })
+      : spawn(hasTerminal ? "script" : file, hasTerminal ? inScript : args, {
+          ...place,
+          stdio: [hasTerminal ? "pipe" : "ignore", "pipe", "pipe"],
+          detached: true,
+          ...options.as,
+        });
     for (const name of ["stdout", "stderr"] as const)
       this.child[name]?.setEncoding("utf8").on("data", (text: string) => {
         this.#output[name] += text;

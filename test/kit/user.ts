@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { shellQuote } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { mayUsePool } from "./command-pool.ts";
 import { approveTask } from "./consent.ts";
 import { type Env, Program, type ProgramOptions } from "./program.ts";
 import { RELEASE, smallTask, type TaskFields } from "./tasks.ts";
@@ -78,7 +79,7 @@ export class User implements AsyncDisposable {
 
   /** Starts `dekuper ARGS`. */
   start(...args: string[]): Program {
-    return this.program(process.execPath, [this.command, ...args]);
+    return this.program(process.execPath, [this.command, ...args], { isPooled: this.#isPooled() });
   }
 
   startOnTerminal(...args: string[]): Program {
@@ -120,6 +121,8 @@ export class User implements AsyncDisposable {
   async untilLogged(run: string, pattern: RegExp): Promise<void> {
     await using logs = this.start("logs", run, "--follow");
     await logs.until(pattern);
+    // A kill would cost the pool a process.
+    if (this.#isPooled() && logs.child.kill("SIGINT")) await logs.ended;
   }
 
   /** Lets a script continue that waits in `HOLD`. The pod may end before its shell answers, so the exit code says nothing. */
@@ -129,6 +132,10 @@ export class User implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { child } of this.#programs.splice(0)) child.kill("SIGKILL");
+  }
+
+  #isPooled(): boolean {
+    return this.command === DEKUPER && mayUsePool(this.env);
   }
 
   #commandLine(): string {
