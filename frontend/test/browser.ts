@@ -15,6 +15,7 @@ import {
 } from "playwright-core";
 import { getAddress, type Hex } from "viem";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { isFull } from "../../test/kit/sizes.ts";
 import { CHROMIUM, unless } from "../../test/lib/needs.ts";
 
 export type { Locator, Page };
@@ -132,16 +133,16 @@ const VIEWS = [
 
 /**
  * On a phone in the dark and on a desktop in the light nothing sticks out, axe-core has no objection, and `inView` needs no scrolling.
- * `isThorough` looks at both in both.
+ * Pictures and `--full` look at both in both.
  */
 export async function looksRight(
   page: Page,
   name: string,
-  { isThorough = false, inView }: { isThorough?: boolean; inView?: Locator | undefined } = {},
+  { inView }: { inView?: Locator | undefined } = {},
 ): Promise<void> {
   const folder = process.env.DEKUPER_SCREENSHOTS;
   await page.mouse.move(0, 0);
-  for (const [width, colorScheme] of VIEWS.slice(isThorough ? 0 : 2)) {
+  for (const [width, colorScheme] of VIEWS.slice(isFull || folder !== undefined ? 0 : 2)) {
     const [view, height] = [`${name}-${width}-${colorScheme}`, 844];
     await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { bytesToHex, getAddress } from "viem";
+import { bytesToHex } from "viem";
 import type { SpendingKey } from "../../packages/client/src/model/keys.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { approveTask } from "../../test/kit/consent.ts";
 import { User } from "../../test/kit/user.ts";
-import { launchBrowser, newProfile } from "./browser.ts";
+import { launchHeadlessShell, newProfile, signedIn } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { startLocalMarket } from "./local-market.ts";
 
@@ -13,17 +13,14 @@ import { startLocalMarket } from "./local-market.ts";
 export async function openHistoryMarket(stack: AsyncDisposableStack) {
   const market = stack.adopt(await startLocalMarket(), (one) => one.stop());
   const { url } = stack.adopt(await serveDapp(market.network), (one) => one.stop());
-  const browser = stack.adopt(await launchBrowser(), (one) => one.close());
-  const { chainId, taskRegistry } = market.network.deployment;
+  const browser = stack.adopt(await launchHeadlessShell(), (one) => one.close());
 
   /** Opens a browser that has nothing but the key. At its end, no page may have thrown. */
   async function browserWith(key: SpendingKey) {
-    const stored = {
-      name: `dekuper.key.${chainId}.${getAddress(taskRegistry)}`,
-      value: JSON.stringify({ secret: bytesToHex(key.reveal()), isSafe: true }),
-    };
-    const storageState = { cookies: [], origins: [{ origin: url, localStorage: [stored] }] };
-    const context = await newProfile(browser, { viewport: { width: 1280, height: 800 }, storageState });
+    const context = await newProfile(browser, {
+      viewport: { width: 1280, height: 800 },
+      ...signedIn(url, market.network, bytesToHex(key.reveal())),
+    });
     const errors: string[] = [];
     context.on("weberror", (thrown) => errors.push(thrown.error().stack ?? ""));
     return {

@@ -65,12 +65,13 @@ export async function openDraft(
     ...more,
     resources: { memory: "64Mi", storage: "64Mi", duration: "30m", ...resources },
   };
-  await openPage(page, url, "Docs");
-  // The address changes before the page does, and a form that is still there, or still loading, would not read the link.
-  await page.getByRole("heading", { level: 1 }).filter({ hasNotText: "New run" }).waitFor();
-  await page.evaluate(
-    `next.router.push(${JSON.stringify(`/submit#${new URLSearchParams({ "task.yaml": stringify(task, { lineWidth: 0 }) })}`)})`,
-  );
+  const link = `/submit#${new URLSearchParams({ "task.yaml": stringify(task, { lineWidth: 0 }) })}`;
+  if (page.url().startsWith(url)) {
+    await openPage(page, url, "Docs");
+    // The address changes before the page does, and a form that is still there, or still loading, would not read the link.
+    await page.getByRole("heading", { level: 1 }).filter({ hasNotText: "New run" }).waitFor();
+    await page.evaluate(`next.router.push(${JSON.stringify(link)})`);
+  } else await page.goto(url + link);
   await page.waitForURL(`${url}/submit`);
 }
 

@@ -1,14 +1,14 @@
 /** The command, the SDK and Python behind one interface. Each uses only what it offers to its users. */
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import type { RunJson } from "../../cli/src/runs/run-view.ts";
 import type { Consumer } from "../kit/consumer.ts";
+import { jsonHere } from "../kit/in-process.ts";
 import type { Program } from "../kit/program.ts";
-import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
 /** The name of every run. */
@@ -27,9 +27,6 @@ export interface Client extends AsyncDisposable {
   stop(): Promise<void>;
   /** Ends the run's supervisor without a warning, and starts another one. */
   crash(): Promise<void>;
-  deleteProject(): Promise<void>;
-  /** Waits until it has a copy of the file `starts`. */
-  untilCopied(): Promise<void>;
   /** Waits for the end. Returns its kind, and the file `starts`. */
   result(): Promise<[end: string | undefined, starts: string]>;
 }
@@ -46,14 +43,6 @@ abstract class NodeClient {
     this.consumer = consumer;
     this.user = consumer.user;
     this.file = this.user.path("project", "task.yaml");
-  }
-
-  async deleteProject(): Promise<void> {
-    rmSync(join(this.file, ".."), { recursive: true });
-  }
-
-  async untilCopied(): Promise<void> {
-    await until("a copy of the output", () => existsSync(join(this.to, "output", "starts")));
   }
 
   protected write(task: object): void {
@@ -78,7 +67,7 @@ export class Command extends NodeClient implements Client {
   }
 
   async phase(): Promise<string | undefined> {
-    return (await this.user.json<RunJson[]>("list"))[0]?.phase;
+    return (await jsonHere<RunJson[]>(this.user, "list"))[0]?.phase;
   }
 
   async extend(): Promise<void> {
@@ -107,7 +96,7 @@ export class Command extends NodeClient implements Client {
   }
 
   #ask(verb: string, ...args: string[]): Promise<RunJson> {
-    return this.user.json(verb, NAME, ...args);
+    return jsonHere(this.user, verb, NAME, ...args);
   }
 }
 

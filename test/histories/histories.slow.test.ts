@@ -1,17 +1,18 @@
-/** Five histories of the supervisor's simulation on real parts. The four clients go through each side by side, and must agree. */
+/** One history at real daemons, which the four clients go through side by side. They must agree. The simulation has the variants. */
 
 import assert from "node:assert/strict";
-import { after, describe, it, type TestContext } from "node:test";
+import { after, it } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { openAppMarket } from "../../frontend/test/pods/app-market.ts";
-import { drain, killDaemon } from "../kit/faults.ts";
+import { openAppMarket } from "../../frontend/test/app-market.ts";
+import { openTab } from "../../frontend/test/task-path.ts";
+import { drain } from "../kit/faults.ts";
 import { until } from "../kit/until.ts";
 import { App } from "./app-client.ts";
 import { type Client, Command, NAME, Python, Sdk } from "./clients.ts";
 
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
-const market = await openAppMarket(stack, [
+const market = await openAppMarket(stack, { mode: "light", providers: 2 }, [
   { provider: "Cheap", region: "Halle", rates: { gpuHour: "1", vCpuHour: "0.04" } },
   { provider: "Dear", region: "Oslo", rates: { gpuHour: "3", vCpuHour: "0.05" } },
 ]);
@@ -22,14 +23,18 @@ const [cheap, dear] = market.providers as [LocalProvider, LocalProvider];
 const TASK = {
   name: NAME,
   template: "batch",
-  command: `trap 'touch /tmp/.dekuper-told' TERM
+  command: `trap 'echo $step > $CHECKPOINT_DIR/step; touch /tmp/.dekuper-told' TERM
+step=$(cat $CHECKPOINT_DIR/step 2>/dev/null || echo 0)
 touch /output/starts; n=$(($(wc -l < /output/starts) + 1))
 echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; touch /tmp/.dekuper-start-$n
-until [ -e /tmp/.dekuper-go ]; do sleep 0.3 || true; done; rm /tmp/.dekuper-go /tmp/.dekuper-start-$n`,
+until [ -e /tmp/.dekuper-go ]; do step=$((step + 1)); echo "step $step"; sleep 1 || true; done
+rm /tmp/.dekuper-go /tmp/.dekuper-start-$n`,
   grace: "2m",
   rate: 1,
   resources: { memory: "64Mi", storage: "64Mi", duration: "30m" },
 };
+
+const POLLING = { intervalMs: 1_000 };
 
 const ordersOf = ({ consumer: { session } }: Client) => session.market.runs(session.key.account.address);
 
@@ -46,19 +51,18 @@ async function inPod(client: Client, script: string): Promise<void> {
     }
     return false;
   };
-  await until(`${script} in the pod of the ${client.name}`, () => succeeds().catch(() => false));
+  await until(`${script} in the pod of the ${client.name}`, () => succeeds().catch(() => false), POLLING);
 }
 
-/** The four clients, each with an account of its own. */
-async function openClients(t: TestContext) {
-  const owned = new AsyncDisposableStack();
-  t.after(() => owned.disposeAsync());
-  const clients: Client[] = [owned.use(await App.open(market))];
-  for (const Kind of [Command, Sdk, Python]) clients.push(owned.use(new Kind(await fixture.consumer())));
+/** The four clients, each with an account of its own. Python is asked last, because each of its calls starts two programs. */
+async function openClients() {
+  const app = stack.use(await App.open(market));
+  const clients: Client[] = [app];
+  for (const Kind of [Command, Sdk, Python]) clients.push(stack.use(new Kind(await fixture.consumer())));
   const all = <Value>(work: (client: Client) => Promise<Value>) => Promise.all(clients.map(work));
   const phase = async (wanted: string): Promise<void> => {
     for (const client of clients)
-      await until(`${wanted} in the ${client.name}`, async () => (await client.phase()) === wanted);
+      await until(`${wanted} in the ${client.name}`, async () => (await client.phase()) === wanted, POLLING);
   };
   const agree = async (ask: (client: Client) => Promise<unknown>, wanted: unknown): Promise<void> =>
     assert.deepEqual(
@@ -66,7 +70,7 @@ async function openClients(t: TestContext) {
       Object.fromEntries(clients.map(({ name }) => [name, wanted])),
     );
   return {
-    ...{ all, phase, agree },
+    ...{ app, all, phase, agree },
     async running(start: number): Promise<void> {
       await all((client) => inPod(client, `test -e /tmp/.dekuper-start-${start}`));
       await phase("running");
@@ -78,9 +82,9 @@ async function openClients(t: TestContext) {
         inPod(client, "(trap '' HUP; sleep 1; touch /tmp/.dekuper-go) >/dev/null 2>&1 &"),
       );
     },
-    async ended(kind: string, starts: string, last = "ended"): Promise<void> {
+    async ended(kind: string, starts: string): Promise<void> {
       await agree((client) => client.result(), [kind, starts]);
-      await phase(last);
+      await phase("ended");
     },
     /** Checks on the chain that nothing is paid any more, and at which providers the orders were. */
     async paid(...providers: LocalProvider[]): Promise<void> {
@@ -97,88 +101,56 @@ async function openClients(t: TestContext) {
   };
 }
 
-// Dear must drain for Cheap to be sure of an order, since a search passes over a slow node.
-describe("the command, the SDK, Python and the app", () => {
-  it("wait for a free provider, and order once", async (t) => {
-    const clients = await openClients(t);
-    await using _dear = await drain(dear);
+it("the command, the SDK, Python and the app", async (t) => {
+  const clients = await openClients();
+  // Dear must drain for Cheap to be sure of an order, since a search passes over a slow node.
+  const dearsDrain = await drain(dear);
+
+  await t.test("wait for a free provider, and order once", async () => {
     {
       await using _cheap = await drain(cheap);
       await clients.all((client) => client.run(TASK));
       await clients.phase("waiting");
     }
     await clients.running(1);
-    await clients.letGo();
-    await clients.ended("succeeded", "start 1\n");
-    await clients.paid(cheap);
   });
 
-  it("stop a run, and resume it", async (t) => {
-    const clients = await openClients(t);
-    await using _dear = await drain(dear);
-    await clients.all((client) => client.run(TASK));
-    await clients.running(1);
+  await t.test("stop the run, and resume it", async () => {
     const stopped = clients.all((client) => client.stop());
     await clients.phase("stopping");
     await clients.letGo("test -e /tmp/.dekuper-told");
     await stopped;
     await clients.ended("stopped", "start 1\n");
+    await clients.paid(cheap);
     await clients.all((client) => client.run(TASK, { resume: true }));
     await clients.running(2);
-    await clients.letGo();
-    await clients.ended("succeeded", "start 1\nstart 2\n");
-    await clients.paid(cheap, cheap);
   });
 
-  it("start the next run on a kept machine", async (t) => {
-    const clients = await openClients(t);
-    await using _dear = await drain(dear);
-    for (const round of ["first", "second"]) {
-      const command = `${TASK.command}; echo ${round} >> /output/starts`;
-      await clients.all((client) => client.run({ ...TASK, command, keep: "10m" }));
-      await clients.running(1);
+  await t.test(
+    "extend it, lose its supervisor, and move it with its time when the provider drains",
+    async () => {
+      await dearsDrain[Symbol.asyncDispose]();
+      await clients.all((client) => client.extend());
+      await clients.all((client) => client.crash());
+      await using _cheap = await drain(cheap);
+      await clients.phase("moving");
+      await clients.letGo("test -e /tmp/.dekuper-told");
+      await clients.app.page
+        .getByText(/has moved from Cheap to Dear, with its checkpoint/)
+        .first()
+        .waitFor();
+      await clients.running(3);
+      await clients.agree(async (client) => ((await ordersOf(client))[0]?.order.duration ?? 0) > 3600, true);
       await clients.letGo();
-      await clients.ended("succeeded", `start 1\n${round}\n`, "warm");
-    }
-    await clients.all((client) => client.stop());
-    await clients.phase("ended");
-    await clients.paid(cheap);
-  });
+      await clients.ended("succeeded", "start 1\nstart 2\nstart 3\n");
+      await clients.paid(cheap, cheap, dear);
+    },
+  );
 
-  it("extend a run, lose its supervisor, and move it with its time when the provider drains", async (t) => {
-    const clients = await openClients(t);
-    {
-      await using _dear = await drain(dear);
-      await clients.all((client) => client.run(TASK));
-      await clients.running(1);
-    }
-    await clients.all((client) => client.extend());
-    await clients.all((client) => client.crash());
-    await using _cheap = await drain(cheap);
-    await clients.phase("moving");
-    await clients.letGo("test -e /tmp/.dekuper-told");
-    await clients.running(2);
-    await clients.agree(async (client) => ((await ordersOf(client))[0]?.order.duration ?? 0) > 3600, true);
-    await clients.letGo();
-    await clients.ended("succeeded", "start 1\nstart 2\n");
-    await clients.paid(cheap, dear);
-  });
-
-  // It leaves a provider switched off.
-  it("replace a lost provider after the project was deleted, as soon as another one is free", async (t) => {
-    const clients = await openClients(t);
-    {
-      await using _dear = await drain(dear);
-      await clients.all((client) => client.run(TASK));
-      await clients.running(1);
-      await clients.all((client) => client.untilCopied());
-      await clients.all((client) => client.deleteProject());
-      await killDaemon(fixture, cheap);
-      await clients.phase("replacing");
-    }
-    await clients.running(2);
-    await clients.letGo();
-    await clients.ended("succeeded", "start 1\nstart 2\n");
-    await clients.paid(cheap, dear);
+  await t.test("and the app shows what the move has cost", async () => {
+    await openTab(clients.app.page, "Details");
+    const goodput = clients.app.page.getByRole("region", { name: "Goodput" });
+    await goodput.getByText(/\d+ % of the paid time made new steps/).waitFor();
+    await goodput.getByText(/ moving/).waitFor();
   });
 });

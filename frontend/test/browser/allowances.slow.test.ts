@@ -9,7 +9,7 @@ import { isKeyInUse } from "../../../packages/client/src/account/replaced-key.ts
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { acceptStrangers } from "../../../test/kit/consent.ts";
 import { until } from "../../../test/kit/until.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
@@ -35,7 +35,7 @@ it("the Balance page sums by allowance and run, gives and closes allowances, and
   await parent.allowances.close("ci");
 
   const dapp = cleanup.adopt(await serveDapp(network), (one) => one.stop());
-  const browser = cleanup.adopt(await launchBrowser(), (one) => one.close());
+  const browser = cleanup.adopt(await launchHeadlessShell(), (one) => one.close());
   const profile = await newProfile(browser);
   await injectWallet(profile, { network, key: await market.newAccount(), batches: true });
   const page = await profile.newPage();
@@ -49,7 +49,7 @@ it("the Balance page sums by allowance and run, gives and closes allowances, and
   assert.equal(await section("Allowances").getByRole("listitem").count(), 1);
   await section("Spending by allowance").getByText("ci", { exact: true }).waitFor();
   await section("Spending by run").getByText("ci/train").waitFor();
-  await looksRight(page, "allowances", { isThorough: true });
+  await looksRight(page, "allowances");
   const saved = async (name: string, within = page.locator("body")): Promise<string> => {
     const download = page.waitForEvent("download");
     await button(within, name).click();

@@ -51,5 +51,5 @@ it("the board shows each workstation, its runs and the queue", async () => {
     .getByText(/^\d+ free$/)
     .nth(1)
     .waitFor();
-  await looksRight(page, "board", { isThorough: true });
+  await looksRight(page, "board");
 });

@@ -7,7 +7,7 @@ import { bytesToHex, concat, getAddress, type Hex, parseEther, stringToHex } fro
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
 import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { releasedKeyOf } from "../../../packages/client/test/released-key.ts";
-import { launchBrowser, looksRight, newProfile, type Page } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile, type Page } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
@@ -28,7 +28,7 @@ before(async () => {
   ({ url } = stack.adopt(await serveDapp({ ...market.network, burnerKey: undefined }), (served) =>
     served.stop(),
   ));
-  browser = stack.adopt(await launchBrowser(), (open) => open.close());
+  browser = stack.adopt(await launchHeadlessShell(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
 

@@ -1,4 +1,4 @@
-/** The explorer in Chromium, for a visitor without a wallet: first in an empty market, then in one with 1,000 tasks. */
+/** The explorer in Chromium, for a visitor without a wallet: first in an empty market, then in one with many tasks. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -8,7 +8,8 @@ import { addEarlierRuns } from "../../../bench/earlier-runs.ts";
 import { anOffer, registerNode } from "../../../packages/client/test/operator.ts";
 import { extendTask, orderTask, randomDigest } from "../../../packages/client/test/orders.ts";
 import { BLOCKS, startStrictRpc } from "../../../test/chain/public-chain.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { sized } from "../../../test/kit/sizes.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { countPageCalls, recomputeBill, untilRead } from "../explorer-pages.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
@@ -16,6 +17,8 @@ import { startSimulatedNode } from "../simulated-node.ts";
 import { button, openDraft } from "../task-path.ts";
 
 const MARKUP = "<b id=hit>Halle</b>";
+const BATCHES = sized([16, 30, 60, 90], [96, 150, 300, 450]);
+const TASKS = sized("200", "1,000");
 const MACHINE = {
   gpus: 8,
   gpuMemoryMiB: 81_559,
@@ -25,10 +28,10 @@ const MACHINE = {
   count: 2,
 };
 
-/** Orders 1,000 tasks over a few weeks. The node `halle` sends no heartbeats, and has a lease with each outcome. */
+/** Orders `TASKS` tasks over a few weeks. The node `halle` sends no heartbeats, and has a lease with each outcome. */
 async function fillMarket(chain: LocalMarket) {
   const payer = await chain.account({ balance: 500 });
-  for (const [batch, count] of [96, 150, 300, 450].entries()) {
+  for (const [batch, count] of BATCHES.entries()) {
     await addEarlierRuns(chain, payer, count, `batch-${batch}`);
     await chain.pass(4 * 86_400);
   }
@@ -61,7 +64,7 @@ it("the explorer", async (t) => {
   await using stack = new AsyncDisposableStack();
   const chain = stack.adopt(await startLocalMarket(), (open) => open.stop());
   const { url } = stack.adopt(await serveDapp(chain.network), (served) => served.stop());
-  const browser = stack.use(await launchBrowser());
+  const browser = stack.use(await launchHeadlessShell());
   const page = await (await newProfile(browser)).newPage();
   const errors: Error[] = [];
   page.on("pageerror", (error) => errors.push(error));
@@ -75,7 +78,7 @@ it("the explorer", async (t) => {
   const look = async (name: string): Promise<void> => {
     await untilRead(page);
     assert.equal(await page.locator("#hit").count(), 0);
-    await looksRight(page, `explorer-${name}`, { isThorough: process.env.DEKUPER_SCREENSHOTS !== undefined });
+    await looksRight(page, `explorer-${name}`);
   };
 
   await t.test("says that a market is empty, and what a search or an address does not find", async () => {
@@ -98,13 +101,13 @@ it("the explorer", async (t) => {
   await t.test("leads from the landing page to the network, with its GPUs and pages of tasks", async () => {
     await page.goto(url);
     await page.getByRole("banner").getByRole("link", { name: "Network", exact: true }).click();
-    for (const text of ["1,000 tasks in the last 16 days", "8 of 16 in use", "Offline"]) await sees(text);
+    for (const text of [`${TASKS} tasks in the last 16 days`, "8 of 16 in use", "Offline"]) await sees(text);
     assert.match(
       await region("GPUs").getByRole("row", { name: "A100" }).innerText(),
       /Unknown.*interruptible/s,
     );
     await button(page, "Next").click();
-    await sees("11–20 of 1,000");
+    await sees(`11–20 of ${TASKS}`);
     await page.getByTitle(finished).waitFor({ state: "detached" });
     await button(page, "Previous").click();
     await look("network");
@@ -141,7 +144,7 @@ it("the explorer", async (t) => {
       health = "draining";
       await sees("Draining");
       await search(payer.address);
-      await sees("1–10 of 1,000");
+      await sees(`1–10 of ${TASKS}`);
       await look("account");
       await search(running);
       await sees("Locked ahead");

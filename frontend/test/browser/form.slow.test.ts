@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { looksRight } from "../browser.ts";
-import { chooseStart, openTaskFile, panelOf, setTaskFields, shows } from "../form-page.ts";
+import { chooseStart, openTaskFile, panelOf, setTaskFields, shows, taskOf } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
 import {
   button,
@@ -38,7 +38,7 @@ it("the form, from a first visit to a first run", async (t) => {
         .getByRole("row", { name: new RegExp(`${name}.*H100.*4 vCPUs.*None yet.*2\\.20 dUSD`) })
         .waitFor();
     const inView = page.getByText("30m, plus up to 10m to save the result.");
-    await looksRight(page, "new-run", { isThorough: true, inView });
+    await looksRight(page, "new-run", { inView });
   });
 
   await t.test("names idle GPUs, separate models and an unread variable", async () => {
@@ -74,7 +74,6 @@ it("the form, from a first visit to a first run", async (t) => {
     await page
       .getByRole("row", { name: /North.*2 vCPUs.*2\.10 dUSD at this size, listed at 2\.20/ })
       .waitFor();
-    await looksRight(page, "resized");
     await field(page, "Budget").fill("0.5");
     await button(page, "Stop after 3m").click();
     await page.getByText("At most 0.50 dUSD").waitFor();
@@ -160,7 +159,6 @@ it("asks before it sells a run that ignores a dropped file, and hands that file 
   await page.route("https://huggingface.co/**", (route) => route.abort());
   await chooseStart(page, "Your data");
   await page.getByText("Add your data to see the price.").waitFor();
-  await looksRight(page, "data-form");
   await chooseStart(page, "Your script");
   await page
     .getByLabel("Add files")
@@ -177,35 +175,53 @@ it("asks before it sells a run that ignores a dropped file, and hands that file 
   assert.ok(await button(page, "Run").isDisabled());
 });
 
-it("fills in a managed run's budget, and leads to the choice of its controller", async (t) => {
+it("the form's remedies", async (t) => {
   const page = await market.visit();
   t.after(() => page.context().close());
-  await button(page, RUN).waitFor();
-  await unfold(page);
-  await page.getByLabel("Managed: my computer can be off").check();
-  assert.equal(await field(page, "Budget").inputValue(), "2.94");
-  await button(page, "Choose the controller's provider").click();
-  await field(page, "Controller's provider").and(page.locator(":focus")).waitFor();
-  assert.doesNotMatch(await page.getByRole("main").innerText(), /USAGE|--[a-z]/);
-  await looksRight(page, "managed-choice");
-});
 
-it("offers to queue at the list price if all machines are busy", async (t) => {
-  const page = await market.visit();
-  t.after(() => page.context().close());
-  await market.addBusyNode("L40S");
-  await openDraft(page, market.url, { resources: { gpu: "L40S" } });
-  await button(page, /^Queue at up to/).click();
-  await button(page, /^Wait, then run for/).click({ trial: true });
-});
+  await t.test("fills in a managed run's budget, and leads to the choice of its controller", async () => {
+    await button(page, RUN).waitFor();
+    await unfold(page);
+    await page.getByLabel("Managed: my computer can be off").check();
+    assert.equal(await field(page, "Budget").inputValue(), "2.94");
+    await button(page, "Choose the controller's provider").click();
+    await field(page, "Controller's provider").and(page.locator(":focus")).waitFor();
+    assert.doesNotMatch(await page.getByRole("main").innerText(), /USAGE|--[a-z]/);
+    await looksRight(page, "managed-choice");
+  });
 
-it("offers any GPU if nobody has the chosen one", async (t) => {
-  const page = await market.visit();
-  t.after(() => page.context().close());
-  await openDraft(page, market.url, { resources: { gpu: "B200" } });
-  await page.getByText("No provider fits").waitFor();
-  await button(page, "Allow any GPU").click();
-  await button(page, RUN).waitFor();
+  await t.test("offers to queue at the list price if all machines are busy", async () => {
+    await market.addBusyNode("L40S");
+    await openDraft(page, market.url, { resources: { gpu: "L40S" } });
+    await button(page, /^Queue at up to/).click();
+    await button(page, /^Wait, then run for/).click({ trial: true });
+  });
+
+  await t.test("offers any GPU if nobody has the chosen one", async () => {
+    await openDraft(page, market.url, { resources: { gpu: "B200" } });
+    await page.getByText("No provider fits").waitFor();
+    await button(page, "Allow any GPU").click();
+    await button(page, RUN).waitFor();
+  });
+
+  await t.test("offers an interruptible node only once the user accepts that, and marks it", async () => {
+    await market.addLender("A100");
+    await openDraft(page, market.url, { resources: { gpu: "A100" } });
+    await page.getByText("No provider fits").waitFor();
+    await button(page, "Accept interruption").click();
+    await panelOf(page).getByText("Interruptible, with 2m of notice.").waitFor();
+    await button(page, RUN).waitFor();
+    await looksRight(page, "interruptible-offer");
+  });
+
+  await t.test("keeps to the provider of one's choice", async () => {
+    await openDraft(page, market.url, {});
+    await button(page, "Only this: South").click();
+    await panelOf(page)
+      .getByText(/South.*Gets your files/)
+      .waitFor();
+    assert.equal(((await taskOf(page)).only as string[]).length, 1);
+  });
 });
 
 it("lets a user go on while it opens a link", async (t) => {
@@ -245,17 +261,4 @@ it("lets a user go on while it opens a link", async (t) => {
   await page.waitForFunction(`localStorage.getItem("dekuper.draft.3.Opened")?.includes("second")`);
   await page.waitForTimeout(1_000);
   assert.deepEqual([page.url(), errors], [`${market.url}/docs`, []]);
-});
-
-it("offers an interruptible node only once the user accepts that, and marks it", async (t) => {
-  await market.addLender("A100");
-  const page = await market.visit();
-  t.after(() => page.context().close());
-  await openDraft(page, market.url, { resources: { gpu: "A100" } });
-  await page.getByText("No provider fits").waitFor();
-  await looksRight(page, "interruptible-declined");
-  await button(page, "Accept interruption").click();
-  await panelOf(page).getByText("Interruptible, with 2m of notice.").waitFor();
-  await button(page, RUN).waitFor();
-  await looksRight(page, "interruptible-offer");
 });

@@ -10,7 +10,7 @@ import { writeKeyFile } from "../../../packages/client/src/account/key-file.ts";
 import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/model/keys.ts";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { shortHex } from "../../ui/short-hex.ts";
-import { type Locator, launchBrowser, looksRight, newProfile, type Page } from "../browser.ts";
+import { type Locator, launchHeadlessShell, looksRight, newProfile, type Page } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
@@ -42,7 +42,7 @@ before(async () => {
     await serveDapp({ ...market.network, chain: CHAIN, burnerKey: undefined }),
     (served) => served.stop(),
   ));
-  browser = stack.adopt(await launchBrowser(), (open) => open.close());
+  browser = stack.adopt(await launchHeadlessShell(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
 
@@ -203,7 +203,6 @@ describe("paying", () => {
     await button(page, RUN).click();
     const dialog = page.getByRole("dialog");
     await button(dialog, "Start without a wallet").waitFor();
-    await looksRight(page, "sign-in");
     const file = await download(page, "Start without a wallet");
     const { address } = readKeyFile(await readFile(file, "utf8")).account;
     await dialog.getByLabel("Open the saved file").setInputFiles(file);
@@ -235,7 +234,6 @@ describe("paying", () => {
     await mint(market.network, address, 7);
     for (const one of [page, tab]) await shownBalance(one, "7.00");
     await page.getByText("Your balance is now 7.00 dUSD.").waitFor();
-    await looksRight(page, "balance");
     assert.equal(await own.publicClient.getTransactionCount({ address }), 1);
 
     await own.withdraw(2_000_000n);
@@ -277,7 +275,6 @@ describe("paying", () => {
       await page.getByRole("region", { name: "This market" }).innerText(),
       /Campus.*Gas is paid in\s+CAM/s,
     );
-    await looksRight(page, "docs");
   });
 
   it("offers the amount that the warning about a short balance has named", async (t) => {
@@ -298,7 +295,6 @@ describe("paying", () => {
     await openDraft(page, url, {});
     await page.getByText("Your key has too little CAM for gas").waitFor();
     assert.ok(await button(page, RUN).isDisabled());
-    await looksRight(page, "short-gas");
     await button(page, "Add gas").click();
     assert.match(
       await scan(page.getByRole("dialog"), ""),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { NodeHealth } from "@dekuper/protocol";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { chooseStart, setTaskFields, shows } from "../form-page.ts";
 import { startLocalMarket } from "../local-market.ts";
@@ -16,7 +16,7 @@ it("a user's own script, from the form to a comparison", async (t) => {
     one.stop(),
   );
   const { url } = stack.adopt(await serveDapp(market.network), (served) => served.stop());
-  const page = await (await newProfile(stack.use(await launchBrowser()))).newPage();
+  const page = await (await newProfile(stack.use(await launchHeadlessShell()))).newPage();
   const script = (rate: number) => ({
     name: "fit.sh",
     mimeType: "text/plain",

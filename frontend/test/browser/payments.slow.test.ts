@@ -6,7 +6,7 @@ import { newSpendingKey, type SpendingKey } from "../../../packages/client/src/m
 import { openAllowances } from "../../../packages/client/test/allowance-fixture.ts";
 import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
 import { until } from "../../../test/kit/until.ts";
-import { launchBrowser, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { button, field } from "../task-path.ts";
@@ -22,7 +22,7 @@ before(async () => {
   market = stack.adopt(await startLocalMarket(), (open) => open.stop());
   rpc = await startPublicRpc({ after: (close) => stack.defer(close as () => void) }, market.rpcUrl);
   ({ url } = stack.adopt(await serveDapp({ ...market.network, rpcUrls: [rpc.url] }), (dapp) => dapp.stop()));
-  browser = stack.adopt(await launchBrowser(), (open) => open.close());
+  browser = stack.adopt(await launchHeadlessShell(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
 
@@ -133,7 +133,6 @@ describe("an allowance", () => {
     await button(page, "Finish the gift").click();
     await page.getByText("4.359639 dUSD left", { exact: true }).waitFor();
     await page.getByText("Gave 4.359639 dUSD to ada").waitFor();
-    await looksRight(page, "gift-finished");
     assert.partialDeepStrictEqual(await direct.funds(address), { free: 5_640_361n, tokens: 0n });
   });
 

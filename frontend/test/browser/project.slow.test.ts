@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { after, before, it } from "node:test";
 import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
 import { until } from "../../../test/kit/until.ts";
-import { looksRight, type Page } from "../browser.ts";
+import { launchBrowser, looksRight, type Page } from "../browser.ts";
 import { chooseStart, copiesIn, logs, panelOf, shows } from "../form-page.ts";
 import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
 import {
@@ -33,7 +33,8 @@ const PROJECT = {
 
 let market: GpuMarket;
 before(async () => {
-  market = await startGpuMarket(["North", "South"]);
+  // Handles for folders are the whole browser's.
+  market = await startGpuMarket(["North"], {}, launchBrowser);
 });
 after(() => market?.stop());
 
@@ -247,6 +248,15 @@ it("the drafts of one browser", async (t) => {
     await openDraft(page, market.url, { name: "strangers", env: ["HF_TOKEN"] });
     await page.reload();
     await page.getByText("The secret HF_TOKEN has no value.").waitFor();
+  });
+
+  await t.test("keep the changes to an opened draft when a link opens another", async () => {
+    await openDraft(page, market.url, {});
+    await field(page, "Command").fill("echo my work");
+    for (const name of ["second", "third"]) await openDraft(page, market.url, { name });
+    await page.reload();
+    await page.getByRole("radio", { name: "Previous" }).click();
+    await page.getByRole("figure").getByText("echo my work").waitFor();
   });
 
   await t.test("of two tabs do not overwrite each other, whichever was opened first", async () => {

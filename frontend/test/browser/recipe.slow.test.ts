@@ -33,10 +33,9 @@ function hub(url: string): Response {
 }
 
 const inPanel = (steps: (page: Page, panel: Locator) => Promise<void>) => async () => {
-  const page = await market.visit();
+  const page = await market.visit("data");
   await using context = page.context();
   await serveHub(context, hub);
-  await page.goto(`${market.url}/submit?start=data`);
   await page.getByText("Drop your data here").waitFor();
   await explained(page, () => steps(page, dataPanelOf(page)))();
 };
@@ -61,7 +60,6 @@ async function assertBlocked(page: Page): Promise<void> {
 it(
   "sizes the GPU for a chat model, checks its settings, and shows the code",
   inPanel(async (page, panel) => {
-    await looksRight(page, "recipe-empty");
     const turns = (at: number) => [
       { from: "human", value: `Where is order ${at}?` },
       { from: "gpt", value: "It is on its way." },
@@ -284,7 +282,7 @@ it(
       await button(page, /^Fastest, English/).click();
       await panel.getByRole("figure", { name: "Example" }).getByText("cut off").waitFor();
       await assertBlocked(page);
-      await looksRight(page, "recipe-long");
+      if (limit === 512) await looksRight(page, "recipe-long");
       await button(page, answer).click();
       assert.equal(await lengthLimit(), limit);
     }

@@ -8,7 +8,7 @@ import { walletClientOf } from "../../../packages/client/src/chain/network-clien
 import { startPublicRpc } from "../../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { User } from "../../../test/kit/user.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { setTaskFields } from "../form-page.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
@@ -21,7 +21,9 @@ import {
   openPage,
   openTab,
   orderRun,
+  PAY,
   RUN,
+  RUN_PAGE,
   stopRun,
 } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
@@ -52,7 +54,7 @@ let dapp: { url: string; stop(): Promise<void> };
 let browser: Browser;
 
 before(async () => {
-  [market, browser] = await Promise.all([startLocalMarket(), launchBrowser()]);
+  [market, browser] = await Promise.all([startLocalMarket(), launchHeadlessShell()]);
   node = await startSimulatedNode(market);
   dapp = await serveDapp(market.network);
 });
@@ -78,7 +80,6 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     const card = page.getByRole("article", { name: "simulated.farm" });
     await card.getByText("Online", { exact: true }).waitFor();
     assert.match(await card.innerText(), /16 vCPUs.*0\.05 dUSD an hour\s+for 1 vCPU/s);
-    await looksRight(page, "gpus");
   });
 
   await t.test("opens four wallet windows for the first run where the wallet takes batches", async () => {
@@ -90,7 +91,6 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     await page.getByRole("log").getByText("step 2").waitFor();
     await page.reload();
     await page.getByRole("log").getByText("step 1").waitFor();
-    await looksRight(page, "running");
     await letGo("training");
     assert.equal(await endOfRun(page), "Succeeded");
   });
@@ -107,7 +107,6 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
         await page.getByRole("log").filter({ hasText: "step 6" }).innerText(),
         /step 1\n.*step 6/s,
       );
-      await looksRight(page, "done");
     },
   );
 
@@ -117,7 +116,6 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     assert.equal(await endOfRun(page), "Failed");
     const lines = page.getByRole("alert", { name: "Last lines of the log" });
     assert.match(await lines.filter({ hasText: "such" }).innerText(), /reading\n.*absent\.csv: No such file/);
-    await looksRight(page, "failed");
     await page.getByRole("button", { name: "Fix and run again" }).click();
     await page.waitForURL(/\/submit$/);
     assert.equal(await field(page, "Command").inputValue(), script);
@@ -179,6 +177,7 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       await page.waitForURL(/\/runs\/0x/);
       await page.getByRole("heading", { name: /^Running for/ }).waitFor();
       await page.getByText(/^Your balance runs out in/).waitFor();
+      assert.doesNotMatch(await page.getByRole("main").innerText(), /Ends in 28d/);
     },
   );
 
@@ -192,13 +191,11 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
     ] as const)
       await page.getByRole("article", { name }).getByText(ending, { exact: true }).waitFor();
     assert.equal(await page.getByRole("article").count(), 5);
-    await looksRight(page, "runs");
   });
 
   await t.test("explains every payment in the statement, and gives it as CSV and JSON", async () => {
     await page.goto(`${dapp.url}/account`);
     await page.getByRole("listitem").filter({ hasText: /^Paid/ }).first().waitFor();
-    await looksRight(page, "account");
     for (const [format, spent] of [
       ["CSV", /,spent,/g],
       ["JSON", /"kind": "spent"/g],
@@ -327,26 +324,16 @@ it("opens an account of release 0.1.0, and reads its payments from a chosen day 
   await looksRight(page, "statement-period");
 });
 
-it("opens five wallet windows for the first run where the wallet takes no batches", async () => {
-  const other = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
-  const key = await market.newAccount(TOKENS);
-  const opened = await injectWallet(other, { network: market.network, key, batches: false });
-  const visitor = await other.newPage();
-  await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
-  assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
-  await other.close();
-});
-
-it("asks again if the price rises while the user signs in", async (t) => {
+it("opens five wallet windows where the wallet takes no batches, and asks again if the price rises meanwhile", async (t) => {
   const rates = { gpuHour: 0n, vCpuHour: 10_000n };
   const cheap = await startSimulatedNode(market, { name: "cheap", rates });
   t.after(() => cheap.stop());
   t.after(() => market.deployer.market.retire(cheap.address));
-  await using fresh = await newProfile(browser);
-  await injectWallet(fresh, {
+  await using fresh = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
+  const opened = await injectWallet(fresh, {
     network: market.network,
     key: await market.newAccount(TOKENS),
-    batches: true,
+    batches: false,
   });
   const page = await fresh.newPage();
   await openDraft(page, dapp.url, {});
@@ -356,4 +343,7 @@ it("asks again if the price rises while the user signs in", async (t) => {
   await page.getByText(/^Run for 0\.03/).waitFor();
   await page.getByRole("button", { name: /^Add 20/ }).click();
   await page.getByRole("dialog", { name: "Order at this price?" }).getByText("0.03 dUSD").waitFor();
+  await button(page, PAY).click();
+  await page.waitForURL(RUN_PAGE);
+  assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
 });

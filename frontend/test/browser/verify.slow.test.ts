@@ -7,7 +7,7 @@ import { makeZip } from "client-zip";
 import { parseUnits } from "viem";
 import { zipEntries } from "../../../packages/client/src/data/receipt/zip.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { recomputeBill } from "../explorer-pages.ts";
 import { startLocalMarket } from "../local-market.ts";
@@ -19,7 +19,7 @@ it("a result from the app is verified by a visitor, after its provider has gone"
   await using running = new AsyncDisposableStack();
   const market = running.adopt(await startLocalMarket(), (one) => one.stop());
   const { url } = running.adopt(await serveDapp(market.network), (one) => one.stop());
-  const browser = running.use(await launchBrowser());
+  const browser = running.use(await launchHeadlessShell());
   const result = join(scratchFolder(), "result");
   const model = join(result, "output/model.pt");
 
@@ -64,7 +64,7 @@ it("a result from the app is verified by a visitor, after its provider has gone"
     await dropFolder(page, result, "Drop a result folder here");
     assert.match(await verdict(), /^Verified: 2 files in output\//);
     await page.getByText("recorded on the chain", { exact: true }).waitFor();
-    await looksRight(page, "verified", { isThorough: true });
+    await looksRight(page, "verified");
     assert.doesNotMatch(sent.join(), /weights|model\.pt/);
   });
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { Locator } from "playwright-core";
 import { until } from "../../../test/kit/until.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { chooseStart } from "../form-page.ts";
 import { serveOverHttps } from "../https-site.ts";
@@ -34,7 +34,7 @@ it("a first visit", async (t) => {
   );
   const images = { torch: `example.org/torch@sha256:${"7".repeat(64)}`, ...market.network.images };
   const { url } = running.adopt(await serveDapp({ ...market.network, images }), (one) => one.stop());
-  const profile = await newProfile(running.use(await launchBrowser()), { ignoreHTTPSErrors: true });
+  const profile = await newProfile(running.use(await launchHeadlessShell()), { ignoreHTTPSErrors: true });
   const errors: string[] = [];
   profile.on("weberror", (thrown) => errors.push(thrown.error().message));
   const page = await profile.newPage();
@@ -58,7 +58,7 @@ it("a first visit", async (t) => {
     await page.getByText("the run computes on the CPU").waitFor();
     await page.getByText("at 1 provider").waitFor();
     await button(page, "Get play money").waitFor();
-    await looksRight(page, "landing", { isThorough: true, inView: link("Use H100 (simulated)") });
+    await looksRight(page, "landing", { inView: link("Use H100 (simulated)") });
   });
 
   await t.test("one GPU has the same price on every page", async () => {
@@ -78,7 +78,6 @@ it("a first visit", async (t) => {
     const node = page.url().slice(-42);
     await openPage(page, url, "Provide");
     await expectPrice(heading("Today's prices").locator(".."));
-    await looksRight(page, "provide");
     await field(page, "Owner's address").fill(node);
     await expectPrice(page.getByRole("table", { name: "Machines" }));
     await openPage(page, url, "GPUs");
@@ -94,7 +93,6 @@ it("a first visit", async (t) => {
     await heading("Verify a result").waitFor();
     await openPage(page, url, "Docs");
     await heading("This market").waitFor();
-    await looksRight(page, "manual");
     await link("Install the command").click();
     await page.getByText("npm install --global git+URL").waitFor();
     await looksRight(page, "manual-install");

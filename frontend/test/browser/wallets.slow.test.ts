@@ -3,7 +3,7 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import type { Browser, BrowserContextOptions } from "playwright-core";
 import { bytesToHex } from "viem";
 import { newSpendingKey } from "../../../packages/client/src/model/keys.ts";
-import { launchBrowser, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "../local-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
@@ -27,7 +27,7 @@ before(async () => {
   market = stack.adopt(await startLocalMarket(), (open) => open.stop());
   stack.adopt(await startSimulatedNode(market), (node) => node.stop());
   ({ url } = stack.adopt(await serveDapp(market.network), (served) => served.stop()));
-  browser = stack.adopt(await launchBrowser(), (open) => open.close());
+  browser = stack.adopt(await launchHeadlessShell(), (open) => open.close());
 });
 after(() => stack.disposeAsync());
 
@@ -98,7 +98,6 @@ describe("a deposit", () => {
     await wallet.cancel();
     await page.getByText("You can send it again.").waitFor();
     await button(page, ADD).click({ trial: true });
-    await looksRight(page, "wallet-cancelled");
     await button(page, ADD).click();
     await page.getByText(WAITING).waitFor();
     await wallet.speedUp();

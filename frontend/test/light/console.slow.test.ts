@@ -12,7 +12,7 @@ import { killDaemon, passTime } from "../../../test/kit/faults.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
 import { HOLD } from "../../../test/kit/tasks.ts";
 import { until } from "../../../test/kit/until.ts";
-import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { launchHeadlessShell, looksRight, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { panelOf } from "../form-page.ts";
 import { button, field, openDraft, openPage } from "../task-path.ts";
@@ -45,15 +45,15 @@ it("the provider's console", async (t) => {
     await serveDapp({ ...network, light: undefined, providers: undefined, burnerKey: undefined }),
     (app) => app.stop(),
   );
-  const profile = await newProfile(stack.adopt(await launchBrowser(), (browser) => browser.close()));
+  const profile = await newProfile(stack.use(await launchHeadlessShell()));
   const errors: string[] = [];
   profile.on("weberror", (thrown) => errors.push(thrown.error().message));
   const prompts = await injectWallet(profile, { network, key: provider.owner.privateKey, batches: false });
   const page = await profile.newPage();
   const panel = page.getByRole("article", { name: provider.name });
   const shows = (text: string | RegExp): Promise<void> => panel.getByText(text, { exact: true }).waitFor();
-  const look = (name: string, isThorough = false): Promise<void> =>
-    t.test(`looks right: ${name}`, () => looksRight(page, `console-${name}`, { isThorough }));
+  const look = (name: string): Promise<void> =>
+    t.test(`looks right: ${name}`, () => looksRight(page, `console-${name}`));
   const onNode = (...args: string[]): Promise<string> =>
     user.run("node", ...args, "--config", join(provider.nodeDir, "node.yaml"));
   const task = user.task("job", `echo begun; ${HOLD}`, { gpu: 2 });
@@ -78,7 +78,7 @@ it("the provider's console", async (t) => {
     assert.doesNotMatch(await panel.innerText(), /0x|Gas for/);
     assert.equal(await button(page, "Open the console").count(), 0);
   });
-  await look("unconfirmed", true);
+  await look("unconfirmed");
 
   await t.test("opens with one signature", async () => {
     await field(page, "Your node's address").fill(`node ${node.toLowerCase()}`);
@@ -135,7 +135,7 @@ it("the provider's console", async (t) => {
     await shows(/^Current leases save and end on/);
     assert.match(await onNode("status"), /drained for maintenance/);
   });
-  await look("draining", true);
+  await look("draining");
 
   await t.test("keeps that deadline when its form is signed unchanged", async () => {
     const deadline = () => page.getByText(/^Current leases save and end on/).innerText();
@@ -182,7 +182,7 @@ it("the provider's console", async (t) => {
     for (const text of ["Degraded", /^No new orders: .*gas/, new RegExp(`[Ss]end .*${node}`)])
       await shows(text);
   });
-  await look("degraded", true);
+  await look("degraded");
 
   await t.test("offers a contract three days, which the daemon refuses if a key signs", async () => {
     await pretendContract(page, network.rpcUrls[0] ?? "", provider.owner.address);

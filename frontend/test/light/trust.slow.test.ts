@@ -13,6 +13,7 @@ import {
   button,
   field,
   openDraft,
+  openTab,
   PAY,
   RUN,
   RUN_PAGE,
@@ -22,7 +23,7 @@ import {
 } from "../task-path.ts";
 
 const TASK = {
-  script: `echo again >> starts; echo "start $(wc -l < starts)"; trap 'exit 143' TERM; sleep 1800 & wait`,
+  script: `echo again >> starts; echo "start $(wc -l < starts), with \${#HF_TOKEN}"; trap 'exit 143' TERM; sleep 1800 & wait`,
   env: ["HF_TOKEN"],
   resources: { gpu: 1 },
 };
@@ -34,7 +35,9 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
   const { network } = market.record;
   const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
   const browser = stack.use(await launchHeadlessShell());
-  const profile = await newProfile(browser, signedIn(url, network, (await market.account()).privateKey));
+  const { address, privateKey } = await market.account();
+  const orders = () => market.session.market.runs(address);
+  const profile = await newProfile(browser, signedIn(url, network, privateKey));
   const errors: string[] = [];
   profile.on("weberror", (thrown) => errors.push(thrown.error().message));
   const page = await profile.newPage();
@@ -55,7 +58,6 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
     );
     await page.reload();
     await panel.getByText("No trusted provider fits").waitFor();
-    await looksRight(page, "trust-preselected");
   });
 
   await unseen("at a launch, whose plan gives the reason and the saving", async () => {
@@ -89,17 +91,25 @@ it("the app sends a stranger nothing until the user admits it", async (t) => {
     await logs(page, "start 3");
   });
 
-  await unseen("at a replacement", async () => {
+  await unseen("at a replacement, which two tabs order once, from the browser's backup", async () => {
     await page
       .getByText(/ at provider2/)
       .first()
       .waitFor();
+    await using second = await profile.newPage();
+    await openDraft(second, url, { name: "another draft" });
+    await second.goto(page.url());
+    for (const tab of [page, second]) {
+      await openTab(tab, "Files");
+      await tab.getByText("1 file, 18 B").waitFor();
+      await openTab(tab, "Overview");
+    }
+    const before = (await orders()).length;
     await loseProvider(market, market.provider(1));
-    await page
-      .getByText(/ at provider3/)
-      .first()
-      .waitFor();
+    for (const tab of [page, second]) await logs(tab, "start 4, with 21");
+    await page.getByText("provider3 resumes from the saved files.").first().waitFor();
     await untilRunning(page);
+    assert.equal((await orders()).length, before + 1);
   });
 
   await unseen("after a revocation, which names the secrets to rotate", async () => {

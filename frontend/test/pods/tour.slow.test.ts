@@ -1,28 +1,37 @@
-/** Visits every page in a market with several models, long names, a failed run and a sweep. `npm run pictures` keeps what it sees. */
+/**
+ * The app's journey on real pods. It visits every page in a market with several models, long names, a failed run and a sweep.
+ * `npm run pictures` keeps what it sees.
+ */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { appendFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { Locator } from "playwright-core";
-import { isFull } from "../../../test/kit/sizes.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { openAppMarket } from "../app-market.ts";
 import { looksRight } from "../browser.ts";
-import { untilRead } from "../explorer-pages.ts";
+import { recomputeBill, untilRead } from "../explorer-pages.ts";
 import { chooseStart, setTaskFields, taskOf } from "../form-page.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import {
   button,
+  download,
   endOfRun,
   field,
   openDraft,
   openPage,
   openTab,
   orderRun,
+  PAY,
   RUN,
   runDraft,
+  stopRun,
   unfold,
   untilRunning,
 } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
-import { openAppMarket } from "./app-market.ts";
 
 /** Makes up the curves of a training. */
 const CURVES = `awk -v lr="$LR" 'BEGIN { for (step = 10; step <= 2400; step += 10) {
@@ -37,10 +46,14 @@ trap 'exit 0' TERM; sleep 3600 & wait`;
 
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
-const { chain, network, providers, url, visitor } = await openAppMarket(stack, [
-  { provider: "Halle 4", region: "Halle, DE" },
-  { provider: "Fjord Compute", region: "Oslo, NO", rates: { gpuHour: "0.85", vCpuHour: "0.04" } },
-]);
+const { chain, network, providers, url, visitor } = await openAppMarket(
+  stack,
+  { providers: 2, images: ["busybox", "torch"] },
+  [
+    { provider: "Halle 4", region: "Halle, DE" },
+    { provider: "Fjord Compute", region: "Oslo, NO", rates: { gpuHour: "0.85", vCpuHour: "0.04" } },
+  ],
+);
 // They only fill the list: the runs ask for other models.
 for (const [name, gpuModel, gpus, gpuMemoryMiB, gpuHour] of [
   ["Institute for Very Large Language Models", "A100", 8, 81_920, 1_290_000n],
@@ -59,11 +72,14 @@ for (const [name, gpuModel, gpus, gpuMemoryMiB, gpuHour] of [
     (node) => node.stop(),
   );
 }
-const { page, context } = stack.use(await visitor(240));
+const user = stack.use(await visitor(240));
+const { page, context } = user;
+/** Where the result of the first run is unpacked. */
+const result = scratchFolder();
 await injectWallet(context, { network, key: providers[0]?.owner.privateKey ?? "0x", batches: true });
 
-const isThorough = isFull || process.env.DEKUPER_SCREENSHOTS !== undefined;
-const look = (name: string, inView?: Locator) => looksRight(page, name, { isThorough, inView });
+const shell = page.getByRole("region", { name: "Shell" });
+const look = (name: string, inView?: Locator) => looksRight(page, name, { inView });
 
 /** Reaches a control with Tab, and presses Enter. */
 async function byKeyboard(control: Locator): Promise<void> {
@@ -93,12 +109,23 @@ describe("at 390 and 1366 px, light and dark", () => {
     await look("providers");
   });
 
-  it("New run, and a run that fails, by keyboard", async () => {
+  it("New run, whose sample script trains on the GPU that was picked", async () => {
     await byKeyboard(page.getByRole("link", { name: "Use H100" }));
     await chooseStart(page, "Your script");
     await button(page, RUN).click({ trial: true });
     await page.getByText("import torch").waitFor();
     await look("new-run", button(page, RUN));
+    await runDraft(page);
+    await page.getByText("1 × H100 at Halle 4").waitFor();
+    assert.equal(await endOfRun(page), "Succeeded");
+    await page.getByText("at step 1,000").waitFor();
+    await page.getByText(/ in total, at/).waitFor();
+    execFileSync("python3", ["-m", "zipfile", "-e", await download(page, /^Download the result/), result]);
+  });
+
+  it("a run that fails, by keyboard", async () => {
+    await openPage(page, url, "New run");
+    await page.getByText("import torch").waitFor();
     await page.getByLabel("Add files").setInputFiles({
       name: "train.py",
       mimeType: "text/plain",
@@ -127,17 +154,32 @@ describe("at 390 and 1366 px, light and dark", () => {
     await look("sample-data", button(page, RUN));
   });
 
-  it("an order that waits", async () => {
+  it("a shell in the task's folder", async () => {
+    await chooseStart(page, "A shell");
+    await page.getByText("A terminal, until you stop the run").waitFor();
+    await runDraft(page);
+    await shell.getByText("Waiting for the setup").waitFor();
+    await shell.getByRole("textbox").pressSequentially("echo in=$PWD\n");
+    await shell.getByText("in=/input").waitFor();
+    assert.equal(await stopRun(page), "Stopped");
+  });
+
+  it("the GPU and memory that a pod reports, and an order that waits for its machine", async () => {
     await orderRun(page, url, {
       name: "tokenize",
       script: "trap 'exit 0' TERM; sleep 3600 & wait",
       resources: { gpu: "L40S", duration: "2h" },
     });
+    await page.getByText(/GPU \d+ %/).waitFor();
+    await openTab(page, "Charts");
+    for (const name of ["GPU load, %, by minute", "Memory, GB, by minute"])
+      await page.getByRole("slider", { name, exact: true }).waitFor();
     await openDraft(page, url, { name: "evaluate", resources: { gpu: "4x L40S" }, rate: 9 });
     await button(page, /^Wait/).click();
     await page.getByText("Waiting for a free machine").waitFor();
     await look("order");
     await button(page, "Cancel").click();
+    await page.getByText("Nothing was ordered").waitFor();
   });
 
   it("My runs, with a sweep whose best run is first", async () => {
@@ -180,9 +222,22 @@ describe("at 390 and 1366 px, light and dark", () => {
       await page.getByText(sign).first().waitFor();
       if (tab === "Files")
         for (const name of ["adapter/", "config.json"]) await byKeyboard(button(page, name));
+      if (tab === "Shell") {
+        await page.getByRole("combobox", { name: "Worker" }).selectOption("worker-1");
+        await shell.getByText("/input").first().waitFor();
+        await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK\n");
+        await shell.getByText("rank=1").waitFor();
+      }
       await look(`run-${tab.toLowerCase()}`, button(page, "Stop"));
     }
     await page.getByText("4 × H100 or L40S").waitFor();
+    await page.getByText(/ms round trip|^Connected$/).waitFor();
+    for (const name of ["Extend", "Show the price", PAY]) await button(page, name).click();
+    await page.getByText(/^Ends in 6h \d+m/).waitFor();
+    assert.deepEqual(
+      (await user.runs())[0]?.leases.map(({ extendedSeconds }) => extendedSeconds),
+      [3600, 3600],
+    );
     await byKeyboard(button(page, "Stop"));
     await byKeyboard(button(page, "Stop and save"));
     assert.equal(await endOfRun(page), "Stopped");
@@ -202,13 +257,25 @@ describe("at 390 and 1366 px, light and dark", () => {
     assert.ok((await chain.deployer.market.funds(providers[0]?.owner.address ?? "0x")).tokens > 0n);
   });
 
-  it("Network, a bill, and Verify", async () => {
+  it("Network, the first run's bill and model, and Verify", async () => {
     await openPage(page, url, "Network");
     await untilRead(page);
     await look("network");
-    await page.getByRole("table", { name: "Tasks" }).locator('a[href^="/tasks/"]').last().click();
+    const { taskId, paid } = (await user.runs()).at(-1) ?? assert.fail("nothing was ordered");
+    await page.getByRole("table", { name: "Tasks" }).getByTitle(taskId).click();
     await page.getByText("Signed result recorded").waitFor();
+    assert.doesNotMatch(await page.locator("main").innerText(), /train\.py|model\.pt/);
+    assert.equal(await recomputeBill(page), paid);
+    const model = join(result, "output", "model.pt");
+    const verify = (): Promise<void> =>
+      page.getByLabel("Choose files").setInputFiles([model, join(result, "receipt.json")]);
+    await verify();
+    assert.match(await page.getByText(/^Verifi(ed:|cation failed)/).innerText(), /^Verified: 1 file/);
     await look("task");
+    await button(page, "Start over").click();
+    appendFileSync(model, "x");
+    await verify();
+    await page.getByText("Verification failed.").waitFor();
     await openPage(page, url, "Verify");
     await page.getByRole("heading", { name: "Verify a result" }).waitFor();
     await look("verify");

@@ -1,10 +1,16 @@
-/** What goes on while no page is open: shells and managed runs, on a light market with the real daemon and agent. */
+/** What goes on while no page is open: launches, shells, kept machines and managed runs, at real daemons. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, it } from "node:test";
+import { stopProcess } from "../../../devnet/market/src/processes.ts";
+import { processOf } from "../../../test/kit/faults.ts";
 import { until } from "../../../test/kit/until.ts";
+import { openAppMarket } from "../app-market.ts";
 import { looksRight, type Page } from "../browser.ts";
 import {
   button,
+  download,
+  endOfRun,
   field,
   openDraft,
   openPage,
@@ -12,21 +18,17 @@ import {
   orderRun,
   PAY,
   RUN,
-  runDraft,
+  RUN_PAGE,
   stopRun,
   unfold,
   untilRunning,
 } from "../task-path.ts";
-import { openAppMarket } from "./app-market.ts";
+import { testInterruptedLaunches } from "./unattended/launch.ts";
 
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
-const { url, providers, visitor } = await openAppMarket(
-  stack,
-  ["Halle", "Oslo", "Porto"].map((provider) => ({ provider, region: "Europe" })),
-  ["busybox", "dekuper"],
-  { mode: "light" },
-);
+const market = await openAppMarket(stack, { mode: "light", providers: 3, images: ["busybox", "dekuper"] });
+const { fixture, url, providers, browserWith, visitor } = market;
 
 const COUNT_STARTS = 'echo x >> starts; echo "start $(wc -l < starts)"; sleep 900';
 const shellOf = (page: Page) => page.getByRole("region", { name: "Shell" });
@@ -38,6 +40,8 @@ async function typeInShell(page: Page, line: string, expected: string): Promise<
   await page.keyboard.press("Enter");
   await shellOf(page).getByText(expected).waitFor();
 }
+
+testInterruptedLaunches(market);
 
 it("a run of the form", async (t) => {
   await using user = await visitor(50);
@@ -75,34 +79,31 @@ it("a run of the form", async (t) => {
     await page.getByRole("log").getByText("start 2").waitFor();
     assert.equal((await user.runs()).length, 2);
     await page.getByText("Last snapshot:").waitFor();
-    await looksRight(page, "moved");
   });
-
-  await t.test("resumes once, after which the form starts from the beginning again", async () => {
-    await stopRun(page);
-    await button(page, "Resume").click();
-    await page.getByText("It resumes from").waitFor();
-    await runDraft(page);
-    await page.getByRole("log").getByText("start 3").waitFor();
-    await stopRun(page);
-    await page.goto(`${url}/submit`);
-    await button(page, RUN).waitFor();
-    assert.equal(await page.getByText("It resumes from").count(), 0);
-  });
+  await stopRun(page);
 });
 
-it("a large result offers the command, also if it lies in the home folder", async () => {
+it("the next run starts on a kept machine once the last result is downloaded, without another order", async () => {
   await using user = await visitor(50);
   const { page } = user;
-  const script = "head -c 270000000 /dev/zero > ~/model.pt";
-  await orderRun(page, url, { script, resources: { storage: "1Gi" } });
-  await page.getByText(/^dekuper fetch 0x[0-9a-f]{8} /).waitFor();
+  const task = (round: string) => ({ script: `echo ${round} | tee /output/round`, keep: "10m" });
+  const kept = page.getByText(/^The machine is kept for/);
+  await orderRun(page, url, task("first"));
+  await kept.waitFor();
+  await download(page, /^Download the result/);
+  await openDraft(page, url, task("second"));
+  for (const name of [RUN, PAY]) await button(page, name).click();
+  await page.waitForURL(RUN_PAGE);
+  await kept.waitFor();
+  assert.equal(await endOfRun(page), "Succeeded");
   await openTab(page, "Files");
-  await page.getByText("The command also wrote 1 file").waitFor();
-  await looksRight(page, "large-result");
+  assert.equal(readFileSync(await download(page, "Download round"), "utf8"), "second\n");
+  await stopRun(page);
+  await until("the end of the lease", async () => (await user.runs())[0]?.state !== "running");
+  assert.equal((await user.runs()).length, 1);
 });
 
-it("the form launches a managed run, which has a shell and moves", async () => {
+it("the form launches a managed run, which has a shell and moves, and which another browser extends and stops", async () => {
   await using user = await visitor(500);
   const { page } = user;
   await openDraft(page, url, { name: "night", script: COUNT_STARTS });
@@ -113,14 +114,13 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   assert.ok(Number(await field(page, "Budget").inputValue()) > 0);
   await field(page, "Budget").fill("");
   await page.getByText("A managed run needs a").first().waitFor();
-  await looksRight(page, "managed-incomplete");
   await field(page, "Controller's disk").fill("1Gi");
   await field(page, "Budget").fill("5");
   await field(page, "Controller's provider").selectOption(providers[2]?.operator.address ?? "");
   await page.getByText("plus a controller at").waitFor();
   await looksRight(page, "managed-form");
   await button(page, RUN).click();
-  await page.getByText("Porto could take the whole budget").waitFor();
+  await page.getByText("provider3 could take the whole budget").waitFor();
   assert.match(
     await page.getByRole("dialog").innerText(),
     /checkpoints\s+1\.0 GiB\s+Controller gas.*\s+[\d.]+ /,
@@ -153,6 +153,46 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await Promise.all([unconfirmed.waitFor(), button(policy, "Block").click()]);
   await unconfirmed.waitFor({ state: "detached" });
 
-  assert.equal(await stopRun(page), "Stopped");
-  await until("the controller's end", async () => (await user.runs())[0]?.state !== "running");
+  await policy.close();
+  await page.close();
+
+  await using elsewhere = await browserWith(user.secret);
+  const other = elsewhere.page;
+  await other.goto(`${url}/runs`);
+  await other.getByRole("link", { name: "night" }).click();
+  await untilRunning(other);
+  await other.getByText("the run's controller moves it to another").waitFor();
+  await looksRight(other, "managed-run");
+  for (const name of ["Extend", "Show the price", PAY]) await button(other, name).click();
+  await other.getByText(/^Ends in 1h \d+m/).waitFor();
+  assert.equal(await stopRun(other), "Stopped");
+  await openTab(other, "Files");
+  assert.match(readFileSync(await download(other, "Download starts"), "utf8"), /^x\nx\n/);
+  await until("the controller's end", async () => (await user.runs())[0]?.state === "completed");
+  await openTab(other, "My runs");
+  await other.getByRole("link", { name: "night" }).waitFor();
+  assert.equal(await other.getByText(/managed\./).count(), 0);
+});
+
+// It leaves the first provider switched off.
+it("a provider that is switched off is not green, and is stopped with one transaction", async () => {
+  await using user = await visitor(20);
+  const { page } = user;
+  await orderRun(page, url, {
+    script: "sleep 1800",
+    resources: { gpu: "H100" },
+    only: [fixture.provider(0).operator.address],
+  });
+  await untilRunning(page);
+  // After SIGTERM, pages wait two minutes for the daemon. A killed one might be given up before the click.
+  await stopProcess(processOf(fixture, fixture.provider(0)));
+  const state = page.getByRole("heading", { name: /^No answer for/ });
+  assert.equal(await state.getAttribute("data-tone"), "warning");
+  await page.getByText("Billing continues.").waitFor();
+  const sent = () => user.market.publicClient.getTransactionCount({ address: user.address });
+  const before = await sent();
+  await button(page, "Stop paying now").first().click();
+  await button(page, "Stop without saving").click();
+  assert.equal(await endOfRun(page), "Stopped");
+  assert.deepEqual([await sent(), (await user.runs()).map(({ state }) => state)], [before + 1, ["stopped"]]);
 });

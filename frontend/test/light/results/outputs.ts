@@ -3,11 +3,12 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { sized } from "../../../test/kit/sizes.ts";
-import { until } from "../../../test/kit/until.ts";
-import { looksRight } from "../browser.ts";
-import { chooseStart, setTaskFields } from "../form-page.ts";
+import { scratchFolder } from "../../../../packages/protocol/test/scratch.ts";
+import { sized } from "../../../../test/kit/sizes.ts";
+import { until } from "../../../../test/kit/until.ts";
+import type { AppMarket } from "../../app-market.ts";
+import { looksRight } from "../../browser.ts";
+import { setTaskFields } from "../../form-page.ts";
 import {
   button,
   download,
@@ -17,15 +18,17 @@ import {
   openPage,
   openTab,
   orderRun,
+  RUN,
   runDraft,
   stopRun,
   storedText,
-} from "../task-path.ts";
-import type { AppMarket } from "./app-market.ts";
+} from "../../task-path.ts";
 
-/** 100,000 lines, and 1,000 files in ten folders. */
-export const MANY = `set -e
+const STEPS = 30_000;
+/** 100,000 lines, a long curve, and 1,000 files in ten folders. */
+const MANY = `set -e
 echo "the very first line"; seq 99999
+(echo step,reward; seq ${STEPS} | sed 's/.*/&,&/') > /output/progress.csv
 for folder in $(seq 10); do
   mkdir -p /output/ckpt/$folder
   for file in $(seq 100); do echo $folder/$file > /output/ckpt/$folder/$file.txt; done
@@ -37,9 +40,9 @@ archive = zipfile.ZipFile(sys.argv[1])
 texts = {one.filename: archive.read(one).decode() for one in archive.infolist() if one.file_size < 100 and not one.is_dir()}
 print(json.dumps([texts, hashlib.file_digest(archive.open("output/model.bin"), "md5").hexdigest()]))`;
 
-export function describeResults({ url, visitor }: AppMarket): void {
+export function describeOutputs({ url, visitor }: AppMarket): void {
   describe("what a run writes", () => {
-    it("is searched in 100,000 lines, and arrives with 1,000 files and a large one in one click", async () => {
+    it("is searched in 100,000 lines, exports every point of its curve, and arrives with 1,000 files and a large one in one click", async () => {
       await using user = await visitor(20);
       const { page } = user;
       user.context.setDefaultTimeout(1_200_000);
@@ -54,9 +57,12 @@ export function describeResults({ url, visitor }: AppMarket): void {
         "only the lines in view are drawn",
       );
       assert.equal(await endOfRun(page), "Succeeded");
+      await openTab(page, "Charts");
+      const rows = Array.from({ length: STEPS }, (_, at) => `${at + 1},${at + 1}\r\n`);
+      const curve = readFileSync(await download(page, "Download CSV"), "utf8");
+      assert.equal(curve, `step,reward\r\n${rows.join("")}`);
       await openTab(page, "Files");
-      await page.getByText(sized(/1,002 files, 4[78](\.\d)? MiB/, /1,002 files, 1\.9 GiB/)).waitFor();
-      console.log("the run has ended, and its download is next");
+      await page.getByText(sized(/1,003 files, 4[78](\.\d)? MiB/, /1,003 files, 1\.9 GiB/)).waitFor();
       const { stdout } = await promisify(execFile)("python3", [
         "-c",
         READ_ZIP,
@@ -128,6 +134,17 @@ echo "$WORDS, $HF_TOKEN, $API_KEY: \${#WORDS} \${#HF_TOKEN} \${#API_KEY}"`;
       );
     });
 
+    it("is offered through the command if it is large, also in the home folder", async () => {
+      await using user = await visitor(50);
+      const { page } = user;
+      const script = "head -c 270000000 /dev/zero > ~/model.pt";
+      await orderRun(page, url, { script, resources: { storage: "1Gi" } });
+      await page.getByText(/^dekuper fetch 0x[0-9a-f]{8} /).waitFor();
+      await openTab(page, "Files");
+      await page.getByText("The command also wrote 1 file").waitFor();
+      await looksRight(page, "large-result");
+    });
+
     it("is there while it runs, comes back with Resume, and feeds the next run", async () => {
       await using user = await visitor(20);
       const { page } = user;
@@ -141,8 +158,8 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
         "data/words.txt": "forty-two",
         "data/notes.private": "stays here",
       });
-      await openPage(page, url, "New run");
-      await chooseStart(page, "Your script");
+      await page.goto(`${url}/submit?start=script`);
+      await page.waitForURL(`${url}/submit`);
       await page.getByLabel("Add a folder").setInputFiles(project);
       await page.getByText("Excluded, as ignored or secret: data/notes.private").waitFor();
       await runDraft(page);
@@ -163,6 +180,13 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       const earlier = readFileSync(await download(page, "Download the earlier save"), "latin1");
       assert.match(earlier, /output\/saved\.txt.*forty-two.*checkpoint\/step.* at 7/s);
       await looksRight(page, "earlier-save");
+      await openPage(page, url, "New run");
+      await button(page, RUN).waitFor();
+      assert.equal(
+        await page.getByText("It resumes from").count(),
+        0,
+        "the form starts from the beginning again",
+      );
       await page.goto(byPrefix);
       await button(page, "Change and run").click();
       await page.getByText("It resumes from 2 saved files").waitFor();

@@ -2,19 +2,10 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { startDetached } from "../../../cli/src/base/processes.ts";
-import { freePort } from "../../../devnet/market/src/ports.ts";
-import { stopProcess, untilReady } from "../../../devnet/market/src/processes.ts";
-import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { installRelease } from "../../../test/releases/install.ts";
-import { firstRelease } from "../../../test/releases/releases.ts";
-
-/** Builds the app of release 0.1.0 once, and serves it as its README says. */
-export async function serveReleasedApp(network: unknown) {
-  return serveWithNext(await installRelease(firstRelease, { isApp: true }), network, {
-    isBuiltOnce: true,
-  });
-}
+import { startDetached } from "../../cli/src/base/processes.ts";
+import { freePort } from "../../devnet/market/src/ports.ts";
+import { stopProcess, untilReady } from "../../devnet/market/src/processes.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 
 /** Serves the app of the checkout `root` with `next build` and `next start`. */
 export async function serveWithNext(root: string, network: unknown, { isBuiltOnce = false } = {}) {
