@@ -20,7 +20,7 @@ export const quickGuides: readonly string[] = ["guides/costs.md", "guides/troubl
 const guidesWithOwnTests: readonly string[] = [
   "guides/automation.md", // test/cases/researcher.ts
   "guides/notebooks.md", // test/cases/libraries.ts
-  "guides/optuna.md", // test/light/optuna.slow.test.ts
+  "guides/optuna.md", // test/light/libraries.slow.test.ts
   "guides/reruns.md", // test/cases/researcher.ts
   "guides/shells.md", // test/cases/researcher.ts
   "guides/verify-a-result.md", // test/integration/receipts.slow.test.ts

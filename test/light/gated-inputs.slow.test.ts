@@ -4,11 +4,14 @@ import { hash, randomBytes } from "node:crypto";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { MockHub, SIGNATURE_MARK } from "../../packages/client/test/mock-hub.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { drain } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { enterNetworkWithHub } from "../kit/own-hub.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const [weights, vocabulary] = [randomBytes(3 * 2 ** 20), randomBytes(2 ** 20)];
 const rows = Array.from({ length: 60 }, (_, at) => [`rows/${at}.${at % 2 ? "txt" : "bin"}`, `${at}\n`]);
@@ -170,12 +173,16 @@ describe("gated Hugging Face inputs", () => {
     hub.token = "hf_madeUpRotatedToken0123456789";
     user.write({ "login/token": hub.token });
     await using _ = await drain(provider, "now");
-    await until("the replacement has the model", async () => {
-      if (!hub.visits.some(({ token }) => token === hub.token)) return false;
-      const shell = user.start("shell", "long", "--", "sh", "-c", CHECK);
-      await shell.ended;
-      return checked().test(shell.stdout());
-    });
+    await until(
+      "the replacement has the model",
+      async () => {
+        if (!hub.visits.some(({ token }) => token === hub.token)) return false;
+        const shell = user.start("shell", "long", "--", "sh", "-c", CHECK);
+        await shell.ended;
+        return checked().test(shell.stdout());
+      },
+      { intervalMs: 1_000 },
+    );
     assert.ok(!hasNodeUsedToken());
   });
 });

@@ -17,6 +17,7 @@ import { jsonHere, runHere, startHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { Program } from "../kit/program.ts";
 import { cutProviders, WITH_PROVIDER_CUTS } from "../kit/provider-cuts.ts";
+import { sized } from "../kit/sizes.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 
@@ -45,11 +46,16 @@ const CONCURRENCY = 10;
 const titleOf = ({ request, transactions }: Step): string =>
   `${request} (${transactions} ${transactions === 1 ? "transaction" : "transactions"})`;
 
-/** Losing a step's own peer, or the client. Once money has moved, each of the three is also lost for long. */
-function cutsAt(step: Step, hasLongCuts: boolean): Cut[] {
+/**
+ * Losing a step's own peer, or the client. Once money has moved, each of the three is also lost for long. Only a transaction and
+ * the key's delivery decide what is paid for, so without `--full` the other steps take turns at the short cuts.
+ */
+function cutsAt(step: Step, index: number, hasLongCuts: boolean): Cut[] {
   const short = ([step.peer, "client"] as const).map((victim) => ({ step, victim, seconds: SHORT_SECONDS }));
   const victims = hasLongCuts && step.transactions > 0 ? (["RPC", "provider", "client"] as const) : [];
-  return [...short, ...victims.map((victim) => ({ step, victim, seconds: LONG_SECONDS }))];
+  const all = [...short, ...victims.map((victim) => ({ step, victim, seconds: LONG_SECONDS }))];
+  if (step.request === "eth_sendRawTransaction" || step.request === "start") return all;
+  return sized(short.slice(index % short.length).slice(0, 1), all);
 }
 
 /** One consumer, whose commands meet one cut. */
@@ -207,7 +213,9 @@ it("nobody pays twice, or for nothing", { concurrency: CONCURRENCY }, async (t) 
     t.diagnostic(`${story.name}: ${steps.map(titleOf).join(", ")}`);
     for (const peer of ["RPC", "provider"])
       assert.ok(steps.some((step) => step.peer === peer && step.transactions > 0));
-    return steps.flatMap((step) => cutsAt(step, story === launch)).map((cut) => ({ story, cut }));
+    return steps
+      .flatMap((step, index) => cutsAt(step, index, story === launch))
+      .map((cut) => ({ story, cut }));
   });
   const cases = (await Promise.all(observing))
     .flat()

@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { jsonHere, outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
+
+reuseCommandProcesses();
 
 const network = await TestMarket.open({ mode: "light", providers: 1 });
 after(() => network[Symbol.asyncDispose]());
@@ -51,7 +54,7 @@ async function untilShown(user: User, name: string, holds: (list: List) => unkno
     shown = await show(user, name);
     return holds(shown);
   };
-  await until(`a state of ${name}`, look, { context: () => JSON.stringify(shown) });
+  await until(`a state of ${name}`, look, { intervalMs: 1_000, context: () => JSON.stringify(shown) });
   return shown as List;
 }
 

@@ -1,7 +1,9 @@
-/** Types the commands of the manual's pages, each as a new consumer of a light market with three providers. */
+/** Types the commands of the manual's pages and of SKILL.md, each as a new consumer of a light market with three providers. */
+
 import { after, describe, it } from "node:test";
 import { followGuide, otherPagesWithCommands } from "../end-to-end/guides.ts";
 import { TestMarket } from "../kit/market.ts";
+import { followSkill } from "./skill.ts";
 
 const network = await TestMarket.open({
   mode: "light",
@@ -11,6 +13,9 @@ const network = await TestMarket.open({
 after(() => network[Symbol.asyncDispose]());
 
 describe("a reader", { concurrency: 2 }, () => {
+  it("can have a coding agent do what SKILL.md says", async () =>
+    followSkill((await network.consumer()).user));
+
   for (const page of otherPagesWithCommands())
     it(`can do what docs/${page} says`, async () => {
       const { user } = await network.consumer();

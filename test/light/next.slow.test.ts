@@ -1,11 +1,15 @@
 /** Breaks runs in ordinary ways, and pastes their `next:` lines into a shell. */
+
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const network = await TestMarket.open({ mode: "light", providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());

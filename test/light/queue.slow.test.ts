@@ -5,6 +5,7 @@ import { it } from "node:test";
 import type { RunOverview } from "@dekuper/client";
 import { freshAccount } from "../../devnet/market/src/state.ts";
 import { readQueue } from "../../packages/client/src/transport/read-queue.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { Consumer, connectTo } from "../kit/consumer.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { jsonHere } from "../kit/in-process.ts";
@@ -13,6 +14,8 @@ import { killSupervisors } from "../kit/supervisors.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { User } from "../kit/user.ts";
+
+reuseCommandProcesses();
 
 type Listed = Pick<RunOverview, "id" | "name" | "phase" | "queue" | "state">;
 
@@ -58,11 +61,15 @@ it("members take turns at a workstation with eight GPUs", async (t) => {
     assert.equal((await submit(bob.user, "short", 1, "5m")).phase, "running");
     await restartDaemon(network, network.provider(0));
     await until("the queue is back", async () => (await waiting().catch(() => [])).length === 2);
-    await until("the extension is refused for the queue's sake", async () => {
-      const extension = bob.user.start("--yes", "extend", "short", "30m");
-      await extension.output(1);
-      return /reserved for a run that has waited longer/.test(extension.stderr().replace(/\s+/g, " "));
-    });
+    await until(
+      "the extension is refused for the queue's sake",
+      async () => {
+        const extension = bob.user.start("--yes", "extend", "short", "30m");
+        await extension.output(1);
+        return /reserved for a run that has waited longer/.test(extension.stderr().replace(/\s+/g, " "));
+      },
+      { intervalMs: 1_000 },
+    );
   });
 
   await t.test("the large run gets the machine once both have ended", async () => {

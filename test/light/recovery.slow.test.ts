@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { after, it } from "node:test";
 import { isAlive } from "../../cli/src/plugin-api.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { freeze, processOf } from "../kit/faults.ts";
 import { outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const network = await TestMarket.open({ mode: "light", providers: 1 });
 after(() => network[Symbol.asyncDispose]());
@@ -18,8 +21,10 @@ it("a snapshot names the step of its save, and a restart names the crash", async
     echo step 5; sleep 3; echo 5 >"$CHECKPOINT_DIR/step"; sleep 3; echo step 6; echo later >/output/train.log; ${HOLD}; exit 3`;
   const run = user.start("run", user.task("crash", script), "--yes", "--verbose");
   await run.until(/^step 6$/m);
-  await until("a snapshot after step 6", async () =>
-    /"step": 6,\s+"savedStep"/.test(await outputHere(user, "show", "crash", "--json")),
+  await until(
+    "a snapshot after step 6",
+    async () => /"step": 6,\s+"savedStep"/.test(await outputHere(user, "show", "crash", "--json")),
+    { intervalMs: 1_000 },
   );
   assert.match(await outputHere(user, "show", "crash"), /^snapshot +.* ago, saved at step 5$/m);
   await user.release("crash");
@@ -44,14 +49,6 @@ it("a burst of log arrives whole, although the daemon reads nothing meanwhile", 
   }
   await until("the result", () => user.has("got/receipt.json"));
   assert.equal(user.read("got/log").length, "begun\n".length + bytes);
-});
-
-it("`volume list` says which of several projects is this folder's", async () => {
-  const { user } = await network.consumer();
-  const volumes = { notes: "/notes" };
-  await user.run("run", user.task("other", "echo 1 >/notes/a", { volumes, project: "a-first" }), "--yes");
-  await user.run("run", user.task("own", "echo 1 >/notes/a", { volumes }), "--yes");
-  assert.match(await user.run("volume", "list"), /^PROJECT[^\n]*\n(\S+) .*^a-first .* the project \1\.$/ms);
 });
 
 it("`up` restarts the parts that have ended, and keeps the market", async () => {

@@ -4,8 +4,11 @@ import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { MockHub } from "../../packages/client/test/mock-hub.ts";
 import { installS3, startS3 } from "../../packages/client/test/s3-server.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { ADDRESS, enterNetworkWithHub } from "../kit/own-hub.ts";
+
+reuseCommandProcesses();
 
 const rows = [..."01234567"].map((name) => [`rows/${name === "0" ? "cat" : "dog"}/${name}.txt`, name]);
 const weights = randomBytes(12 * 2 ** 20);

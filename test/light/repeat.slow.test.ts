@@ -3,9 +3,15 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { User } from "../kit/user.ts";
+
+reuseCommandProcesses();
+
+const network = await TestMarket.open({ mode: "light", providers: 1 });
+after(() => network[Symbol.asyncDispose]());
 
 const SMALL = { template: "batch", resources: { cpu: 1, memory: "64Mi", storage: "256Mi", duration: "5m" } };
 const TOKEN = `hf_${"a1B2c3D4e5".repeat(3)}`;
@@ -43,12 +49,6 @@ function everythingIn(folder: string): string {
 }
 
 describe("the record of a run", { concurrency: 2 }, () => {
-  let network: TestMarket;
-  before(async () => {
-    network = await TestMarket.open({ mode: "light", providers: 2 });
-  });
-  after(() => network?.[Symbol.asyncDispose]());
-
   it("says what ran, and repeats it after the project has changed", async (t) => {
     const consumer = await network.consumer();
     const user = consumer.user.with({ env: { HF_TOKEN: TOKEN } });
@@ -218,4 +218,15 @@ describe("the record of a run", { concurrency: 2 }, () => {
     assert.match(await user.start("repeat", "pair", "--to", "second", "--yes").said(), /0\.90 dUSD at most/);
     assert.equal(user.read("second/trainer/output/model.txt"), "trainer,helper-0,helper-1 train.sh \n");
   });
+});
+
+it("a run uploads a file with a token only once it is named, and masks the token in the log", async () => {
+  const { user } = await network.consumer();
+  const token = "hf_NotRealQ7vKx2mTzLp9RbWc4YhJd8sFg3u";
+  user.write({ "show.sh": 'echo "found [$(cat *.txt)] with [$*]"', "token.txt": token });
+  git(user, "init -q");
+  const small = "--wait --cpu 1 --memory 256Mi --storage 256Mi".split(" ");
+  const run = (...words: string[]) => user.run("run", ...small, "show.sh", ...words);
+  assert.match(await run("--", "--max-steps", "2"), /found \[\] with \[--max-steps 2\]/);
+  assert.match(await run("--input", "token.txt"), /found \[\*\*\*\] with \[\]/);
 });

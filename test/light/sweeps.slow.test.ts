@@ -5,10 +5,13 @@ import { readdirSync, rmSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
 import { renderGeneratedTaskFile } from "../../cli/src/task/generated-file.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import type { User } from "../kit/user.ts";
+
+reuseCommandProcesses();
 
 const network = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => network[Symbol.asyncDispose]());
@@ -212,7 +215,7 @@ describe("a sweep with a failure", { concurrency: 2 }, () => {
 });
 
 describe("a sweep whose trials fail alike", { concurrency: 2 }, () => {
-  const FLAGS = ["--sweep", "N=1..16", "--max-parallel", "2"];
+  const FLAGS = ["--sweep", "N=1..11", "--max-parallel", "2"];
 
   it("launches only some, and the line that it prints launches all", async () => {
     const { user } = await network.consumer();

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import type { RunDetails } from "@dekuper/client";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 import { managedBy } from "../managed/training.ts";
+
+reuseCommandProcesses();
 
 const network = await TestMarket.open({
   mode: "light",

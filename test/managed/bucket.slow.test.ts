@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { after, describe } from "node:test";
 import { BUCKETS } from "../cases/own-internet.ts";
 import { startMinio } from "../integration/minio.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
@@ -13,6 +14,8 @@ import { sharingFault } from "../kit/shared-fault.ts";
 import { until } from "../kit/until.ts";
 import { installMinio } from "../provider/programs.ts";
 import { aTraining, COPIED, managedBy, UNDISTURBED } from "./training.ts";
+
+reuseCommandProcesses();
 
 await enterNewNetwork(installMinio);
 execFileSync("ip", ["-batch", "-"], { input: `link set lo up\naddress add ${BUCKETS}/32 dev lo\n` });

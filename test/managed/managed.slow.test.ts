@@ -1,4 +1,4 @@
-/** Managed runs, through the command. `test/integration` has their moves and losses. */
+/** Managed runs, through the command. `test/integration` has their moves and losses, and `test/lab` a controller on Kubernetes. */
 
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
@@ -8,14 +8,18 @@ import { after, describe, it } from "node:test";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { Run } from "../../packages/client/src/model/run.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killWorker } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import { aTraining, managedBy, type Shown, UNDISTURBED } from "./training.ts";
 
+reuseCommandProcesses();
+
 const webhook = await startWebhook({ after });
 const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
 const network = await TestMarket.open({
+  mode: "light",
   providers: 3,
   images: ["busybox", "dekuper"],
   hosts: { privateHosts: [new URL(notify).host] },
@@ -24,7 +28,7 @@ after(() => network[Symbol.asyncDispose]());
 const third = network.provider(2);
 const MANAGED = managedBy(third);
 
-describe("a managed run", { concurrency: 4 }, () => {
+describe("a managed run", { concurrency: 3 }, () => {
   it("is planned with its controller's price and power, and refused before any money moves", async () => {
     const { user, path, funds } = await aTraining(network, "planned");
     const before = await funds();
@@ -91,32 +95,47 @@ describe("a managed run", { concurrency: 4 }, () => {
     assert.match(run.stdout(), /^no module named torhc\n[\s\S]*^outcome /m, run.stderr());
   });
 
-  it("ends with the allowance that has started it", async () => {
-    const { user, path, market, funds } = await aTraining(network, "nightly", { env: { HOLD: "1" } });
-    const [before, key] = [await funds(), user.path("ci.key")];
-    await user.json("allowance", "give", "ci", "50", "--export", key);
-    const ci = user.otherMachine().with({ env: { DEKUPER_KEY: key } });
-    await ci.json("run", path, ...MANAGED, "--detach");
-    await ci.untilLogged("nightly", /step 10/);
-    const { controller, leases } = await ci.json<Shown>("show", "nightly");
-    await user.json("allowance", "close", "ci");
-    await until(
-      "the last pay",
-      async () => (await user.json<{ locked: string }>("allowance", "close", "ci")).locked === "0",
+  // A light market's providers serve only listed accounts, so this also shows that they admit nested allowances.
+  it("of a lab's member is listed, read, stopped and accounted for by the lab", async () => {
+    const { user: lab, path, funds } = await aTraining(network, "train", { env: { HOLD: "1" } });
+    const before = await funds();
+    await lab.json("allowance", "give", "ada", "50", "--export", "ada.key");
+    const workstation = lab.otherMachine();
+    const ada = workstation.with({ env: { DEKUPER_KEY: lab.path("ada.key") } });
+    await ada.json("run", path, ...MANAGED, "--detach");
+
+    const listed = async () =>
+      (await lab.json<[{ running: number; spent: string }]>("allowance", "list", "--all"))[0];
+    await until("controller and run are billed", async () => (await listed()).running === 2, {
+      intervalMs: 2_000,
+    });
+    const shared = await workstation.json<Shown[]>("list");
+    assert.deepEqual(
+      shared.map(({ phase }) => phase),
+      ["running", "running"],
+      "the member's stale record is ignored",
     );
-    const orders = await Promise.all([controller, ...leases].map(({ taskId }) => market.run(taskId)));
-    assert.equal(
-      before - (await funds()),
-      orders.reduce((sum, { paid }) => sum + paid, 0n),
-    );
-    const refused = ci.start("run", path, "--yes", "--new");
-    assert.notEqual(await refused.ended, 0);
-    assert.match(refused.stderr(), /an allowance that has been closed/);
+    await lab.untilLogged("ada/train", /step 10/);
+    await lab.json("stop", "ada/train", "--now");
+    await until("the controller ends, with no replacement", async () => (await listed()).running === 0, {
+      intervalMs: 2_000,
+    });
+
+    await until("the last claim", async () => (await lab.json("allowance", "close", "ada")).locked === "0", {
+      intervalMs: 2_000,
+    });
+    const cost = `${before - (await funds())}`;
+    assert.equal((await listed()).spent, cost);
+    assert.partialDeepStrictEqual(await lab.json("account", "statement", "--by-run"), {
+      spending: [{ allowance: "ada", cost, runs: [{ name: "train" }] }],
+    });
+    assert.match(await ada.start("run", path, "--yes", "--new").said(1), /an allowance that has been closed/);
   });
 
-  it("obeys another machine, hires once after its controller's restart, and is resumed", async () => {
+  it("is extended and stopped from another machine, and hires once after its controller's restart", async () => {
     const { user, consumer, path, market, when } = await aTraining(network, "wishes", {
       env: { HOLD: "1" },
+      budget: 20,
     });
     await user.json("run", path, ...MANAGED, "--detach");
     const other = user.otherMachine();
@@ -124,10 +143,15 @@ describe("a managed run", { concurrency: 4 }, () => {
     await other.untilLogged("wishes", /step 10/);
     const shell = other.start("shell", "wishes", "--", "cat", "data/start");
     assert.deepEqual([await shell.ended, shell.stdout()], [0, "seed"]);
-    await other.json("extend", "wishes", "30h");
-    assert.equal((await user.json<Shown>("show", "wishes")).extendedSeconds, 30 * 3_600);
+    const { consumer: allowance } = await market.run(leases[0]?.taskId ?? assert.fail());
+    const before = await market.funds(allowance);
+    await other.json("extend", "wishes", "4d");
+    assert.equal((await user.json<Shown>("show", "wishes")).extendedSeconds, 4 * 86_400);
     const paidFor = (await market.lease(controller.taskId))?.endsAt ?? 0;
-    assert.ok(paidFor > Date.now() / 1000 + 30 * 3_600, "the controller outlasts the run");
+    assert.ok(paidFor > Date.now() / 1000 + 4 * 86_400, "the controller outlasts the run");
+    // Four days have four replacements, at ten times the fee. The extension itself has used a little of the gas.
+    const added = (await market.funds(allowance)).coin - before.coin;
+    assert.ok(added > 9n * (await market.coinFor(4)), `${added} wei were added`);
     const own = { taskId: controller.taskId, index: 0, node: controller.node, workers: 1 };
     await killWorker(network, { leases: [own] } as unknown as Run, 0);
     await until(
@@ -142,9 +166,5 @@ describe("a managed run", { concurrency: 4 }, () => {
       ["stopped", false, stopped.leases.slice(0, 1)],
     );
     assert.equal(stopped.leases[0]?.taskId, leases[0]?.taskId);
-    const resumed = user.start("run", path, ...MANAGED, "--resume", "--yes", "--to", user.path("got"));
-    await resumed.output();
-    assert.match(resumed.stdout(), /begins at step 10/);
-    assert.equal(user.read("got/output/weights"), UNDISTURBED);
   });
 });

@@ -6,11 +6,14 @@ import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { sendAllCoin } from "../../packages/client/src/account/move-balance.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killDaemon, restartDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { aTraining, managedBy, type Shown, UNDISTURBED } from "./training.ts";
+
+reuseCommandProcesses();
 
 const webhook = await startWebhook({ after });
 const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
@@ -43,6 +46,7 @@ describe("a managed run", { concurrency: true }, () => {
     await until(
       "the controller's end",
       async () => (await market.run(controller.taskId)).state === "completed",
+      { intervalMs: 1_000 },
     );
     const [own] = await ci.json<{ address: Address }[]>("allowance", "list", "--all");
     const { free, coin } = await market.funds(own?.address ?? assert.fail());
@@ -116,20 +120,6 @@ describe("a managed run", { concurrency: true }, () => {
       [(await market.funds(old)).free, await market.funds(account).then(({ free }) => free + BigInt(cost))],
       [0n, 200_000_000n],
     );
-  });
-
-  it("gets gas for the days by which it is extended, at ten times the fee", async () => {
-    const { user, path, market, when } = await aTraining(network, "longer", { ...HOLDING, budget: 20 });
-    await user.json("run", path, ...MANAGED, "--detach");
-    const { leases } = await when("a provider", ({ phase }) => phase === "running");
-    const { consumer } = await market.run(leases[0]?.taskId ?? assert.fail());
-    const before = await market.funds(consumer);
-    await user.json("extend", "longer", "4d");
-    await when("the extension", ({ extendedSeconds }) => extendedSeconds === 4 * 86_400);
-    const added = (await market.funds(consumer)).coin - before.coin;
-    // Four days have four replacements. The extension itself has used a little of the gas.
-    assert.ok(added > 9n * (await market.coinFor(4)), `${added} wei were added`);
-    await user.json("stop", "longer", "--now");
   });
 
   it("warns and calls the webhook if its files do not fit the controller's disk, and still succeeds", async () => {

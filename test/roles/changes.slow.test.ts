@@ -2,10 +2,13 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { loseProvider } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { Shown } from "../managed/training.ts";
 import { aGroup } from "./project.ts";
+
+reuseCommandProcesses();
 
 it("members keep their names when they change providers", async (t) => {
   await using network = await TestMarket.open({ mode: "light", providers: 3 });

@@ -2,11 +2,14 @@
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { killSupervisors } from "../kit/supervisors.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { aGroup } from "./project.ts";
+
+reuseCommandProcesses();
 
 type Failure = { error: { message: string } };
 type Plan = {
@@ -53,6 +56,7 @@ describe("a task with roles", { concurrency: 3 }, () => {
     await until(
       "one bill",
       async () => BigInt((await show()).cost) === sumOf((await orders()).map((one) => one.paid)),
+      { intervalMs: 1_000 },
     );
   });
 
@@ -118,27 +122,6 @@ describe("a task with roles", { concurrency: 3 }, () => {
     await user.release("whole-trainer");
     await resumed.output();
   });
-
-  it("has one handle in the SDK", async () => {
-    const { consumer, user, path, untilSeen } = await aGroup(network, "handle", {
-      trainer: { env: [] },
-      server: { env: [] },
-    });
-    const { dekuper } = consumer.session;
-    const run = await dekuper.run(user.path(path), { to: user.path("got") });
-    const result = run.result();
-    await untilSeen(/server-0/);
-    await (await dekuper.attach("handle")).stop();
-    const { end, group } = await result;
-    assert.equal(end.kind, "stopped");
-    assert.deepEqual(
-      group?.members.map(({ run }) => [run.name, run.end?.kind]),
-      [
-        ["handle-trainer", "stopped"],
-        ["handle-server-0", "stopped"],
-      ],
-    );
-  });
 });
 
 // It holds all of the first provider's GPUs for a moment, so it runs alone.
@@ -181,11 +164,12 @@ print(json.dumps([run.name, members, is_total, len(fetched["members"])]))`;
   assert.equal((await orders()).length, 2);
 });
 
-it("a replica gets the group's extension once, even if it has got the lead's new deadline meanwhile", async () => {
-  const { consumer, user, path, untilSeen } = await aGroup(network, "once");
-  await user.run("run", path, "--detach");
-  await untilSeen(/server-0, start 1/);
+it("the SDK's handle extends a replica once, even if that has got the lead's new deadline meanwhile, and stops all", async () => {
+  const withoutSecrets = { trainer: { env: [] }, server: { env: [] } };
+  const { consumer, user, path, untilSeen } = await aGroup(network, "once", withoutSecrets);
   const { dekuper } = consumer.session;
+  const result = (await dekuper.run(user.path(path), { to: user.path("got") })).result();
+  await untilSeen(/server-0, start 1/);
   const [group, replica] = [await dekuper.attach("once"), await dekuper.attach("once-server-0")];
   await group.extend(600, { confirm: async () => void (await replica.extend(598)) });
   assert.equal((await replica.overview()).extendedSeconds, 598);
@@ -194,6 +178,15 @@ it("a replica gets the group's extension once, even if it has got the lead's new
   assert.ok(Math.abs(extendedSeconds - 660) <= 30, `${extendedSeconds}`);
   assert.equal((await group.overview()).extendedSeconds, 660);
   await group.stop();
+  const ended = await result;
+  assert.equal(ended.end.kind, "stopped");
+  assert.deepEqual(
+    ended.group?.members.map(({ run }) => [run.name, run.end?.kind]),
+    [
+      ["once-trainer", "stopped"],
+      ["once-server-0", "stopped"],
+    ],
+  );
 });
 
 it("a further replica joins when there is room, without a restart", async () => {

@@ -2,24 +2,28 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import { managedBy } from "../managed/training.ts";
 import { aGroup } from "./project.ts";
 
+reuseCommandProcesses();
+
 it("a managed task with roles", async (t) => {
   await using network = await TestMarket.open({
     mode: "light",
-    providers: 3,
     images: ["busybox", "dekuper"],
   });
   const { user, path, orders, funds, untilSeen, untilEnded } = await aGroup(network, "away", {
     budget: 2,
     server: { replicas: "1-2" },
   });
-  const managed = managedBy(network.provider(2));
+  const managed = managedBy(network.provider(1));
   const untilControllersEnd = () =>
-    until("the controller's end", async () => (await orders()).every(({ state }) => state !== "running"));
+    until("the controller's end", async () => (await orders()).every(({ state }) => state !== "running"), {
+      intervalMs: 1_000,
+    });
   const before = await funds();
 
   await t.test("has one controller and one allowance, and each role gets its own files", async () => {

@@ -3,10 +3,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { readQueue } from "../../packages/client/src/transport/read-queue.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { aGroup } from "./project.ts";
+
+reuseCommandProcesses();
 
 it("two groups that each need both workstations wait unbilled, hold the free one, and run in turn", async () => {
   await using network = await TestMarket.open({ mode: "light" });

@@ -1,4 +1,5 @@
 /** Jobs meet every kind of fault, in an order and at moments that a seed chooses. `SEEDS=4,5` plays others. */
+
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,11 +9,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { coreOf } from "../../devnet/market/src/core-api.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { evictWorker, killDaemon, killWorker, restartDaemon } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { smallTask } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const SEEDS = (process.env.SEEDS ?? "1,2,3").split(",").map(Number);
 const STYLES = [

@@ -1,13 +1,17 @@
 /** The speed of a provider's copies, from its test pod to a consumer's plan. */
+
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { costOf } from "@dekuper/protocol";
 import { coreOf } from "../../devnet/market/src/core-api.ts";
 import type { NodeStatus } from "../../oracle/src/monitoring/status.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 interface Plan {
   readonly ratePerHour: string;

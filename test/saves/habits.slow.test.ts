@@ -1,10 +1,14 @@
-/** Scripts that save on Ctrl-C or on a signal of their own, and commands that delete the archive that they have unpacked. */
+/** Scripts that save on Ctrl-C, on a signal of their own or outside /output, and commands that delete what they have unpacked. */
+
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { evictWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { GO, smallTask } from "../kit/tasks.ts";
+
+reuseCommandProcesses();
 
 const market = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => market[Symbol.asyncDispose]());
@@ -13,6 +17,12 @@ after(() => market[Symbol.asyncDispose]());
 const TRAIN = `count=$(($(cat count 2>/dev/null || echo 0) + 1))
 trap 'echo $count >count; exit 0' INT
 echo "start $count with $(cat rows)"; while :; do sleep 0.2; done`;
+
+/** Writes one part for each start. The folder is /results, also where pods are plain processes. */
+const PARTS = `results=$DEKUPER_OUTPUT_DIR/../results; mkdir -p $results
+part=$(($(cat $CHECKPOINT_DIR/part 2>/dev/null || echo 0) + 1))
+echo $part >$results/part-$part; echo $part >$CHECKPOINT_DIR/part; dekuper-commit
+echo "has" $(cat $results/*); [ $part = 4 ] || exec sleep 600`;
 
 describe("a script's habits", { concurrency: true }, () => {
   it("hold across an eviction, a move, a stop and a resume", async () => {
@@ -33,6 +43,21 @@ describe("a script's habits", { concurrency: true }, () => {
     run.follow("--resume", "--to", "again");
     await run.line(/^start 4 with data$/, 0);
     assert.ok(!run.lines.some(({ text }) => text === "evaluated"));
+  });
+
+  it("include files outside /output, which follow a run through an eviction, a move and a resume", async () => {
+    await using run = await FollowedRun.start(market, { task: smallTask("parts", PARTS) });
+    await run.line(/^has 1$/, 0);
+    await evictWorker(run.consumer, await run.record(), 0);
+    await run.line(/^has 1 2$/, 0);
+    await run.ask("move", ["--yes"]);
+    await run.line(/^has 1 2 3$/, 0);
+    await run.ask("stop", ["--yes"]);
+    await run.command.ended;
+    run.follow("--resume", "--to", "again");
+    assert.equal(await run.command.ended, 0);
+    for (const part of [1, 2, 3, 4])
+      assert.equal(run.user.read(`again/private/other/results/part-${part}`), `${part}\n`);
   });
 
   it("include Slurm's early signal", async () => {

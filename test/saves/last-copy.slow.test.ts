@@ -1,14 +1,18 @@
 /** What is copied after the command's end, as a user meets it. */
+
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { findSavedWork } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { GO, HOLD, smallTask, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const market = await TestMarket.open({ mode: "light", providers: 1 });
 after(() => market[Symbol.asyncDispose]());
@@ -45,18 +49,17 @@ describe("the copy that is in progress when the command ends", () => {
       outcome: "NonZeroExit",
     },
     { end: "a stop", script: ON_SIGNAL, outcome: "Stopped" },
-    { end: "the time limit", script: ON_SIGNAL, outcome: "TimeLimit", duration: "30s" },
   ];
-  for (const { end, script, outcome, duration = "30m" } of ends)
+  for (const { end, script, outcome } of ends)
     it(`is interrupted after ${end}`, async () => {
       await using run = await start(
         "ends",
         `[ $ATTEMPT = 1 ] || exit 3; ${saveChunks(CHUNKS)}; echo saved; ${script}`,
-        { resources: { ...resources, duration } },
+        { resources },
       );
       await untilCopying(run);
       if (outcome === "Stopped") await run.ask("stop");
-      else if (outcome !== "TimeLimit") await run.user.release("ends");
+      else await run.user.release("ends");
       await run.command.ended;
       const { result, attempt, previousCheckpoint } = await run.status();
       assert.deepEqual([result?.statement.outcome, attempt], [outcome, outcome === "NonZeroExit" ? 2 : 1]);

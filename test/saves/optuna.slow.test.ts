@@ -1,14 +1,19 @@
 /** Optuna keeps its SQLite database open and changes it in place, which a snapshot must not tear. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { after, describe, it } from "node:test";
 import { pythonPrograms } from "../../scripts/python-programs.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
+import { sized } from "../kit/sizes.ts";
 import { smallTask } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 /** What `study.py` finds when it starts. */
 interface Found {
@@ -21,11 +26,11 @@ interface Found {
   readonly damaged: readonly number[];
 }
 
-const KILLS = ["process", "pod", "process"] as const;
+const KILLS = sized(["process", "pod"], ["process", "pod", "process"]);
 
 const programs = pythonPrograms("optuna", join(import.meta.dirname, "optuna/requirements.txt"));
 // Pods that are plain processes can use this machine's Python, and print process ids that are valid here.
-const market = await TestMarket.open({ mode: "light", isolation: "processes" });
+const market = await TestMarket.open({ mode: "light", isolation: "processes", providers: 1 });
 after(() => market[Symbol.asyncDispose]());
 
 async function play(commits: boolean): Promise<void> {
@@ -78,7 +83,7 @@ async function play(commits: boolean): Promise<void> {
   assert.deepEqual(column("select value from trial_values order by trial_id").slice(0, -1), saved);
 }
 
-describe("an Optuna study in SQLite that is killed three times", { concurrency: true }, () => {
+describe("an Optuna study in SQLite that loses its process and its pod", { concurrency: true }, () => {
   it("resumes with exactly the trials of its last commit", () => play(true));
   it("resumes with an intact database although it never commits", () => play(false));
 });

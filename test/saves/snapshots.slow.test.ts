@@ -1,13 +1,17 @@
 /** Snapshots, as a user meets them. */
+
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { findSavedWork } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD, smallTask, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
+
+reuseCommandProcesses();
 
 const market = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => market[Symbol.asyncDispose]());
@@ -32,8 +36,10 @@ describe("a snapshot", { concurrency: true }, () => {
     const { user } = run;
     await run.line(/^saved$/, 0);
     await until("a snapshot", async () => (await run.status()).checkpoint);
-    await until("its line", async () =>
-      /^snapshot +\d.* ago, .* step 100$/m.test(await user.run("show", "cut")),
+    await until(
+      "its line",
+      async () => /^snapshot +\d.* ago, .* step 100$/m.test(await user.run("show", "cut")),
+      { intervalMs: 1_000 },
     );
     await user.release("cut");
     await run.line(/^saving$/, 0);

@@ -1,4 +1,5 @@
 /** The largest trees, with made-up files and chunk names. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -16,6 +17,7 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { toHex, zeroHash } from "viem";
+import { sized } from "../../../../test/kit/sizes.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { restoreDataForLease } from "../../src/data/restore.ts";
 import { openTree } from "../../src/data/saved-tree.ts";
@@ -56,17 +58,20 @@ const reopen = (key: TaskKey, { root, ends }: SealedTree) =>
   );
 
 describe("inputs", { timeout: 900_000 }, () => {
-  it("have two million files, whose index is longer than the longest string", async () => {
-    const folder = "long/".repeat(36);
+  it("have an index that is longer than the longest string", async () => {
+    const [count, folder] = sized<[number, string]>(
+      [510_000, `${"x".repeat(249)}/`.repeat(4)],
+      [2e6, "long/".repeat(36)],
+    );
     const task = await prepare(
-      filesOf(2e6, 110_000, (at) => `${folder}${at >> 10}/${at}.JPEG`),
+      filesOf(count, 110_000, (at) => `${folder}${at >> 10}/${at}.JPEG`),
       "memory: 4Gi",
     );
-    assert.equal(task.spec.inputFiles, 2e6);
+    assert.equal(task.spec.inputFiles, count);
     const tree = (await task.inputs?.sealed()) ?? assert.fail();
     assert.ok(tree.ends.length * MAX_PART_BYTES > 2 ** 29);
     const { index } = await reopen(taskKeyOf(settings.key, task.spec.salt), tree);
-    assert.equal(index.files.length, 2e6);
+    assert.equal(index.files.length, count);
     assert.ok(index.files.every(({ path }, at) => path === task.inputs?.files[at]?.path));
   });
 

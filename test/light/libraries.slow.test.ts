@@ -1,14 +1,19 @@
-/** The guide to Optuna, with the real Optuna, on a light market. */
+/** The guides that show another library, with the real one, on a light market. */
+
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { after, it } from "node:test";
+import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
+import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { pythonPrograms } from "../../scripts/python-programs.ts";
 import { followGuide, runLines } from "../end-to-end/guides.ts";
 import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 
 const programs = pythonPrograms("optuna", join(import.meta.dirname, "optuna-requirements.txt"));
-const network = await TestMarket.open({ mode: "light", images: ["torch"] });
+const hosts = await privateHostsOf((await indexHostsOf(process.env)) ?? []);
+const network = await TestMarket.open({ mode: "light", providers: 1, images: ["torch"], hosts });
 after(() => network[Symbol.asyncDispose]());
 
 const COMPARE_WITH_LOGS = `import optuna
@@ -44,4 +49,50 @@ it("a reader of the guide to Optuna", async (t) => {
     user.write({ "poor.yaml": JSON.stringify({ template: "pytorch", command, duration: "10m" }) });
     assert.equal(await python(PRUNE), "PRUNED stopped\n");
   });
+});
+
+const guide = readFileSync(new URL("../../docs/guides/data.md", import.meta.url), "utf8");
+const example = /^## Streaming.*?^```python\n(.*?)^```/ms.exec(guide)?.[1] ?? assert.fail();
+const STREAM = `import json
+seen, states = [], []
+def train(batch):
+    seen.extend(batch["id"])
+    states.append(rows.state_dict())
+${example}
+rows.load_state_dict(states[0])
+resumed = [id for batch in rows.iter(batch_size=32) for id in batch["id"]]
+with open(f"rank{rank}.json", "w") as file:
+    json.dump({"seen": seen, "resumed": resumed}, file)
+`;
+
+const idsOf = (shard: number) => Array.from({ length: 80 }, (_, row) => 80 * shard + row);
+const linesOf = (shard: number) => idsOf(shard).map((id) => `${JSON.stringify({ id })}\n`);
+
+// A folder of shards stands in for the Hub.
+it("each rank of the data guide's example streams its own rows with `datasets`, and resumes after the batch that it saved", async () => {
+  const { user } = await network.consumer();
+  user.write({
+    "stream.py": STREAM,
+    "requirements.txt": "datasets==5.2.0\n",
+    "org/web/train-0.jsonl": linesOf(0).join(""),
+    "org/web/train-1.jsonl": linesOf(1).join(""),
+  });
+  const flags = [
+    "--gpu",
+    "2",
+    "--input",
+    "org",
+    "--env",
+    "HF_HUB_OFFLINE=1",
+    "--to",
+    "result",
+    "--yes",
+    "--wait",
+  ];
+  await user.start("run", ...flags, "--", "torchrun", "stream.py").output();
+  for (const rank of [0, 1])
+    assert.deepEqual(JSON.parse(user.read(`result/output/rank${rank}.json`)), {
+      seen: idsOf(rank),
+      resumed: idsOf(rank).slice(32),
+    });
 });

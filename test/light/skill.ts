@@ -3,15 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { blocksOf, runLines } from "../end-to-end/guides.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { User } from "../kit/user.ts";
 import { root } from "../lib/run-suite.ts";
 
-test("a coding agent can do what SKILL.md says", async () => {
-  await using network = await TestMarket.open({ mode: "light", providers: 1, images: ["busybox", "torch"] });
-  const { user } = await network.consumer();
+export async function followSkill(user: User): Promise<void> {
   const skill = join(root, "SKILL.md");
   const blocks = blocksOf(skill);
   for (const { file, text } of blocks)
@@ -50,4 +47,4 @@ test("a coding agent can do what SKILL.md says", async () => {
   await type(
     `mkdir other; cd other; git init -q; echo 'print(1)' > train.py; ${save}; grep budget train.yaml`,
   );
-});
+}
