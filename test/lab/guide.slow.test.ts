@@ -349,6 +349,9 @@ it("a lab with two workstations", { timeout: 3_600_000 }, async (t) => {
     assert.equal(existsSync(files.cluster), false);
     assert.match(await machine.run("dekuper node share /mnt", 1), /join again without --kubeconfig/);
     await machine.run("dekuper node withdraw all --yes");
+  });
+
+  await t.test("its unit stops before that cluster, whatever the cluster's units are called", () => {
     assert.match(readFileSync(serviceOf(machine.env).file, "utf8"), /^After=multi-user.target$/m);
   });
 
