@@ -5,7 +5,7 @@
  * npm also runs this script after each `npm ci` and `npm install` in a clone. There it does nothing. Needs only Node 18.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, realpathSync, rmSync, unlinkSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, unlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -26,7 +26,8 @@ if (isInCacheOfNpm ? !isFirstInstall : env.npm_command === "pack") {
 
 /**
  * With `--global`, the first `npm install` inherits that flag: it installs nothing, and links the global package to this
- * clone. npm would unpack the package through that link and then delete the clone. So put an empty folder back.
+ * clone. npm would unpack the package through that link and then delete the clone. So put a folder back, with the optional
+ * packages that npm had unpacked there before the link replaced it.
  */
 function replaceGlobalLink() {
   const lib = process.platform === "win32" ? "." : "lib";
@@ -34,14 +35,29 @@ function replaceGlobalLink() {
   if (!isRoot(installed)) return;
   unlinkSync(installed);
   mkdirSync(installed);
+  const { optionalDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const packages = Object.entries(optionalDependencies).map((pair) => pair.join("@"));
+  try {
+    runNpm(installed, "install", "--no-save", ...packages);
+  } catch {
+    // npm has said why. The command works without them.
+  }
 }
 
-/** Installs the command's packages and esbuild, whatever flags the user's npm has put into the environment. */
+/** Installs the command's packages and esbuild. */
 function installForBundle() {
-  const place = ["--global=false", "--location=project", `--prefix=${root}`, "--workspace=cli"];
-  const flags = ["--include=dev", "--include=optional", "--ignore-scripts", "--prefer-offline"];
-  execFileSync(process.execPath, [env.npm_execpath, "ci", ...place, ...flags], {
-    cwd: root,
+  runNpm(root, "ci", "--workspace=cli", "--include=dev");
+}
+
+/**
+ * Installs into a folder, whatever flags the user's npm has put into the environment.
+ * @type {(folder: string, ...args: string[]) => void}
+ */
+function runNpm(folder, ...args) {
+  const place = ["--global=false", "--location=project", `--prefix=${folder}`];
+  const flags = ["--include=optional", "--ignore-scripts", "--prefer-offline"];
+  execFileSync(process.execPath, [env.npm_execpath, ...args, ...place, ...flags], {
+    cwd: folder,
     stdio: ["ignore", 2, 2],
   });
 }
