@@ -124,16 +124,24 @@ function programs(): (readonly [from: string, to: string])[] {
   ];
 }
 
+/** Prepares a local market's cluster with these images, and a workstation's with busybox. Call it while the Internet is in reach. */
+export async function prepareGuestClusters(images: readonly TaskImageName[]) {
+  const cacheDir = defaultCacheDir();
+  return [
+    await prepareCluster({ cacheDir, images }),
+    await prepareCluster({ cacheDir, images: ["busybox"], distribution: "source" }),
+  ];
+}
+
 /** They keep their paths, which the cache records. */
 async function cachedPaths(images: readonly TaskImageName[]): Promise<string[]> {
   const cacheDir = defaultCacheDir();
-  const prepared = await prepareCluster({ cacheDir, images });
+  const clusters = await prepareGuestClusters(images);
   const programs = globSync(["kubernetes/{binaries,conda}", "tools/{busybox,containerd}-*/"], {
     cwd: cacheDir,
   });
   return [
     ...programs.map((path) => join(cacheDir, path)).filter((path) => existsSync(`${path}/.`)),
-    ...prepared.images.map(({ tar }) => dirname(tar)),
-    prepared.imageStore,
+    ...new Set(clusters.flatMap((one) => [...one.images.map(({ tar }) => dirname(tar)), one.imageStore])),
   ];
 }

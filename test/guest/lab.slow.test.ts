@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
@@ -16,12 +15,14 @@ import { guideLine, invitationIn } from "../lab/guide.ts";
 import { Lan } from "../lab/lan.ts";
 import { stepsOf } from "../lab/steps.ts";
 import { tryLocalMarket } from "./desktop.ts";
+import { prepareGuestClusters } from "./disk.ts";
 import { Guest } from "./guest.ts";
 
-const images = ["busybox", "dekuper"] as const;
+/** Those of `dekuper up`. The lab has only busybox. */
+const images = ["busybox", "torch", "dekuper"] as const;
 await enterNewNetwork(async () => {
   await bundleCommand(undefined);
-  await Promise.all([prepareCluster({ cacheDir: defaultCacheDir(), images }), ensureGeth()]);
+  await Promise.all([prepareGuestClusters(images), ensureGeth()]);
 });
 
 const TASK = {

@@ -17,7 +17,7 @@ import { until } from "../kit/until.ts";
 
 const [name = ""] = process.argv.slice(2);
 const cacheDir = defaultCacheDir();
-const prepared = await prepareCluster({ cacheDir, images: ["busybox"] });
+const prepared = await prepareCluster({ cacheDir, images: ["busybox"], distribution: "source" });
 const busybox = await ensureBusybox(cacheDir, () => undefined);
 const [layout, addresses] = [clusterLayout("/var/tmp/cluster"), clusterAddresses(0)];
 

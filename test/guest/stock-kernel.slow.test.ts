@@ -1,14 +1,13 @@
 /** The oldest supported system with its own kernel, which cannot id-map a tmpfs, and its own pasta, nft and AppArmor profiles. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { defaultCacheDir, prepareCluster } from "@dekuper/kubernetes";
 import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
 import { enterNewNetwork } from "../kit/own-network.ts";
 import { Lan, ROUTER } from "../lab/lan.ts";
-import { CLONE } from "./disk.ts";
+import { CLONE, prepareGuestClusters } from "./disk.ts";
 import { Guest } from "./guest.ts";
 
-await enterNewNetwork(() => prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] }));
+await enterNewNetwork(() => prepareGuestClusters(["busybox"]));
 
 it("Debian 12 with its own kernel", { timeout: 3_600_000 }, async (t) => {
   await using _lan = new Lan();

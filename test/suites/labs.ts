@@ -3,6 +3,7 @@ import type { Need, Suite } from "../lib/suite.ts";
 import { eachFile, nodeTests } from "../lib/test-files.ts";
 import { lightPods, realPods, standInDriver } from "./needs.ts";
 
+const inGuest: readonly Need[] = ["kubernetes", "newest-kubernetes", "guests", "program:ssh"];
 const inLan: readonly Need[] = [...realPods, "geth", "program:ip", "program:curl"];
 
 /** What the embedded Kubernetes asks of the kernel, systemd and the firewall. */
@@ -23,10 +24,10 @@ const INSTALLATION = [
 
 export const labSuites: readonly Suite[] = [
   eachFile(
-    { group: "guest", files: ["test/guest/*.slow.test.ts"], needs: ["kubernetes", "guests", "program:ssh"] },
+    { group: "guest", files: ["test/guest/*.slow.test.ts"], needs: inGuest },
     {
       lab: {
-        needs: ["kubernetes", "guests", "geth", "program:ssh", "program:curl"],
+        needs: [...inGuest, "geth", "program:curl"],
         subject: [
           ...ON_THE_KERNEL,
           "lab/src/service",
