@@ -111,12 +111,22 @@ const waiting: readonly Suite[] = [
   ),
   ...["1/2", "2/2"].map((shard) =>
     inOneProcess({
-      name: `command ${shard}`,
-      files: ["cli/test/{!(python),*/**/*}.test.ts"],
+      name: `command's runs ${shard}`,
+      files: ["cli/test/command.test.ts", "cli/test/{,commands/}runs/**/!(*.slow).test.ts"],
       flags: [`--test-shard=${shard}`],
       needs: ["contracts"],
+      isCostly: true,
     }),
   ),
+  inOneProcess({
+    name: "command",
+    files: [
+      "cli/test/!(command|python).test.ts",
+      "cli/test/{!(commands|runs)/**,commands,commands/!(runs)/**}/*.test.ts",
+      "cli/test/{,commands/}runs/**/*.slow.test.ts",
+    ],
+    needs: ["contracts"],
+  }),
   inOneProcess({
     name: "Python package",
     files: ["cli/test/python.test.ts"],
@@ -175,6 +185,7 @@ const units: readonly Suite[] = [
   inOneProcess({
     name: "client's inputs",
     files: ["packages/client/test/{node,task}/**/*.test.ts"],
+    isCostly: true,
     needs: ["contracts"],
   }),
   inOneProcess({ name: "projects", files: ["packages/project/test/**/*.test.ts"], needs: ["contracts"] }),

@@ -1,4 +1,4 @@
-/** `npm start`, and a task's life in the market that it leaves running: a real chain, two clusters of either kind, and the app. */
+/** `npm start`, and then the app on its light market, or the lives of runs on its Kubernetes. */
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -20,8 +20,9 @@ import { until } from "../kit/until.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { unless } from "../lib/needs.ts";
 
+const isLight = process.env.DEKUPER_TEST_PODS === "light";
 /** Where Kubernetes cannot run, `npm start` must choose the light market by itself. */
-const flags = process.env.DEKUPER_TEST_PODS === "light" && !unless("kubernetes") ? ["--light"] : [];
+const flags = isLight && !unless("kubernetes") ? ["--light"] : [];
 
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
   const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
@@ -51,7 +52,8 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
       stdout + stderr,
     );
 
-    await testMarket(state, /Open (http:\S+)/.exec(shown)?.[1] ?? "");
+    const link = /Open (http:\S+)/.exec(shown)?.[1] ?? assert.fail(shown);
+    await (isLight ? testApp(new NetworkState(state), link) : testMarket(state));
 
     command.type("\u0003");
     await command.ended;
@@ -66,30 +68,32 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
   }
 });
 
-it("SIGTERM to npm alone stops everything too", async (t) => {
-  const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
-  t.after(() => rm(state, { recursive: true, force: true }));
-  const command = new Program("npm", ["start", "--", "--state", state, "--light", "--providers", "1"]);
-  await until("the chain", () => /chain at/.test(command.stderr()), { context: () => command.tail() });
-  command.child.kill("SIGTERM");
-  await command.ended;
-  assert.deepEqual(await leftOf(state), []);
-  assert.doesNotMatch(command.stdout(), /outcome/);
-});
+// Its market is always a light one, so it runs only once.
+if (isLight)
+  it("SIGTERM to npm alone stops everything too", async (t) => {
+    const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
+    t.after(() => rm(state, { recursive: true, force: true }));
+    const command = new Program("npm", ["start", "--", "--state", state, "--light", "--providers", "1"]);
+    await until("the chain", () => /chain at/.test(command.stderr()), { context: () => command.tail() });
+    command.child.kill("SIGTERM");
+    await command.ended;
+    assert.deepEqual(await leftOf(state), []);
+    assert.doesNotMatch(command.stdout(), /outcome/);
+  });
 
-async function testMarket(state: string, url: string): Promise<void> {
+async function testApp(state: NetworkState, link: string): Promise<void> {
+  await describe("in its app", { concurrency: 2, skip: unless("chromium") }, () => {
+    it("a run goes from sign-in to its files in a real browser", () => runInBrowser(link));
+    it("the link opens before the market is ready, and the page then updates by itself", () =>
+      openEarly(state));
+  });
+}
+
+async function testMarket(state: string): Promise<void> {
   await using network = await TestMarket.join(state);
   const [first, second] = network.record.providers;
   assert.ok(first && second);
   await describe("in its market", { concurrency: 5 }, () => {
-    it("a run goes from sign-in to its files in a real browser", { skip: unless("chromium") }, () =>
-      runInBrowser(url),
-    );
-    it(
-      "the app's link opens before the market is ready, and the page then updates by itself",
-      { skip: unless("chromium") },
-      () => openEarly(network.state),
-    );
     testMove(network, first, second);
     testResumeByCommand(network, "H100");
     testRuns(network, second);
