@@ -179,10 +179,10 @@ const STORIES: Readonly<Record<string, Story>> = {
     atHome: `uv lock && sed -i 's/"six"/"six", "webcolors==1.13"/' pyproject.toml`,
     steps: [{ ...FIRST, prints: "1.13" }],
   },
-  "a newer click than the image's, beside the image's torch": {
+  "a newer tqdm than the image's, beside the image's torch": {
     files: {
-      "requirements.txt": "click\ntorchvision",
-      "train.py": `${versionOf("torch")}\nassert version("click") > "8.2"`,
+      "requirements.txt": "tqdm\ntorchvision",
+      "train.py": `${versionOf("torch")}\nassert version("tqdm") > "4.68"`,
     },
     steps: [
       { ...FIRST, prints: "2.6.0+debian" },
