@@ -5,6 +5,7 @@ import { after, describe, it } from "node:test";
 import { prepareLightCluster } from "../../devnet/light/src/prepare.ts";
 import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { enterOwnNetwork } from "./own-internet.ts";
@@ -12,6 +13,7 @@ import { MIRROR, startMirror } from "./private-mirror.ts";
 
 const light = { cacheDir: defaultCacheDir(), isolation: "namespaces", onFallback: assert.fail } as const;
 await enterOwnNetwork(() => prepareLightCluster({ ...light, images: ["torch"] }));
+reuseCommandProcesses();
 const wheels = scratchFolder();
 await using stack = new AsyncDisposableStack();
 const mirror = stack.use(await startMirror(wheels));

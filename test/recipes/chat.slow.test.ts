@@ -14,6 +14,7 @@ import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { ensureTool } from "../../packages/kubernetes/src/tools/install.ts";
 import { ensureMicromamba } from "../../packages/kubernetes/src/tools/micromamba.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { ownPython, printedLines } from "./own-python.ts";
 
@@ -29,6 +30,7 @@ Greece Athens,Cuba Havana,China Beijing,Austria Vienna,Poland Warsaw,Ireland Dub
 const TUNED_ANSWER = /Arr, it be Berlin/;
 const QUESTION = "Capital of Germany?";
 
+reuseCommandProcesses();
 const cache = { cacheDir: defaultCacheDir() };
 const programs: string[] = [];
 for (const pins of RUNNERS) programs.push(join(await ensureTool(pins, cache), "bin"));

@@ -5,10 +5,12 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { ownPython, printedLines } from "./own-python.ts";
 
+reuseCommandProcesses();
 const hosts = await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]);
 const market = await TestMarket.open({ mode: "light", providers: 3, images: ["torch"], hosts });
 after(() => market[Symbol.asyncDispose]());

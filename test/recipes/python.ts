@@ -26,7 +26,7 @@ export async function recipePython(): Promise<string> {
     tell("installing the recipes' packages");
     await run(join(torch, "bin/python"), ["-m", "venv", "--system-site-packages", "--without-pip", draft]);
     const files = REQUIREMENTS.flatMap((path) => ["-r", path]);
-    await run(join(draft, "bin/python"), ["-m", "pip", "install", "--quiet", "--no-compile", ...files]);
+    await run(join(draft, "bin/python"), ["-m", "pip", "install", "--quiet", ...files]);
   });
   return join(folder, "bin/python");
 }

@@ -172,7 +172,7 @@ class Classifier(Case):
         self.assertEqual((len(chosen), len({index % 40 for index in chosen})), (8, 4))
         self.assert_loads_with_its_score(task)
 
-    def test_images_get_a_head_too_which_survives_a_resume(self):
+    def test_images_without_the_damaged_one_get_a_head_too_which_survives_a_resume(self):
         draw, content, rows, images = random.Random(1), BytesIO(), [], []
         for index in range(60):
             colour = [draw.randint(0, 90) + 160 * (channel == index % 3) for channel in range(3)]
@@ -186,9 +186,12 @@ class Classifier(Case):
         ResNetModel(ResNetConfig(embedding_size=8, hidden_sizes=[16], depths=[1])).save_pretrained(path)
         ViTImageProcessor(size={"height": 32, "width": 32}).save_pretrained(path)
         task = Task(self.folder / "task", "image_classifier.py", path, rows[:45], rows[45:], LEARNING_RATE="1e-4")
+        content.seek(41)  # into the pixels of the first image
+        content.write(bytes(20))
         (task.folder / "data/images.bin").write_bytes(content.getvalue())
         self.stop(task, 3)
         self.finish(task)
+        self.assertEqual((task.report["damaged"], (task.folder / "damaged.txt").read_text()), (1, "0.png\n"))
         scores = task.report["scores"]
         self.assertEqual((scores["head"]["accuracy"], scores["after"]["accuracy"]), (1, 1))
         guesses = pipeline("image-classification", str(task.folder / "output/model"))(images[45:])

@@ -29,7 +29,10 @@ export const appSuites: readonly Suite[] = [
     {
       console: { subject: [...features("provide"), "oracle/src/monitoring/console"] },
       groups: { subject: [...features("runs", "storage"), ...inSdk("run/groups", "run/deletion")] },
-      recipe: { needs: [...isolatedLightPods, "light-torch", "chromium"] },
+      recipe: {
+        needs: [...isolatedLightPods, "light-torch", "chromium"],
+        subject: [...features("recipe"), "packages/tune/src"],
+      },
       "released-profile": {
         needs: [...lightPods, "git-history", "chromium"],
         subject: features("draft/older-formats", "key/older-formats", "storage"),

@@ -5,7 +5,7 @@ import { indexHostsOf } from "../../../packages/client/src/node/package-index.ts
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { TestMarket } from "../../../test/kit/market.ts";
 import { User } from "../../../test/kit/user.ts";
-import { launchBrowser, newProfile, type Page, signedIn } from "../browser.ts";
+import { launchHeadlessShell, newProfile, type Page, signedIn } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { explained } from "../data-panel.ts";
 
@@ -21,7 +21,7 @@ export async function openRecipeMarket(stack: AsyncDisposableStack, providers: n
   );
   const { network } = market.record;
   const { url } = stack.adopt(await serveDapp(network), (app) => app.stop());
-  const browser = stack.use(await launchBrowser());
+  const browser = stack.use(await launchHeadlessShell());
 
   /** Takes the steps in a page with a new account. `user` types commands with the same key. */
   async function visit(

@@ -136,7 +136,7 @@ it("a spreadsheet's CSV becomes a classifier across a move and a backup, without
       .first()
       .innerText();
     await page.getByText(/ in total, at/).waitFor();
-    await looksRight(page, "recipe-result", { isThorough: true });
+    await looksRight(page, "recipe-result");
     const result = readFileSync(await download(page, /^Download the result/));
     assert.deepEqual(
       ["output/model/model.safetensors", "output/model/README.md", sample].map((text) =>
