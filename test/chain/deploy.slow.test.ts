@@ -13,6 +13,7 @@ import { withoutRegistry } from "../../packages/client/test/allowance-fixture.ts
 import { chargeL1Fee, deployMarket, startTestChain } from "../../packages/client/test/chain.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { mergeEndorsers, readFounding } from "../../scripts/founding/options.ts";
 import type { Verification } from "../../scripts/founding/verification.ts";
 import { Program } from "../kit/program.ts";
 import { startChain } from "./public-chain.ts";
@@ -198,22 +199,23 @@ describe("npm run deploy", { concurrency: 2 }, () => {
     for (const [args, words, env] of [
       [
         [...rpc, "--credits"],
-        /^.{0,200}has 0\.0+1 ETH, and needs.{0,200}$/s,
+        /^.{0,200}has 0\.0+1 ETH, and needs(?=.*on chain 1337).{0,200}$/s,
         { DEKUPER_DEPLOYER_KEY: poor.privateKey },
       ],
       [["--credits"], /no market yet.*--rpc-url/s],
       [rpc, /Give --token ADDRESS/],
       [[...rpc, "--token", freshAccount().address], /is not a token/],
-      [[...rpc, "--credits", "--endorser", "North"], /--endorser: got "North"/],
-      [[...rpc, "--credits", "--endorser", `${poor.address}=`], /--endorser: expected a name/],
-      [[...rpc, "--credits", "--fee", "6"], /from 0 to 5/],
-      [[...rpc, "--credits", "--image", "torch=pytorch:latest"], /expected NAME=HOST/],
-      [
-        [...rpc, "--credits"],
-        /has 0 ETH, and needs.*on chain 1337/s,
-        { DEKUPER_DEPLOYER_KEY: freshAccount().privateKey },
-      ],
     ] as const)
       assert.match((await deploy(args, env)).said, words);
+  });
+
+  it("names the option that is mistyped", () => {
+    for (const [args, words] of [
+      [["--endorser", "North"], /--endorser: got "North"/],
+      [["--endorser", `${freshAccount().address}=`], /--endorser: expected a name/],
+      [["--fee", "6"], /from 0 to 5/],
+      [["--image", "torch=pytorch:latest"], /expected NAME=HOST/],
+    ] as const)
+      assert.throws(() => mergeEndorsers(readFounding(["--name", "labs", ...args], "/").endorsers), words);
   });
 });

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, globSync, readdirSync, rmSync, statSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, describe, it } from "node:test";
-import { ensureImageStore } from "../../src/images/image-store.ts";
-import { ensureImage } from "../../src/index.ts";
+import { ctrOf } from "../../src/images/ctr.ts";
+import { adoptImageStore, ensureImageStore, withContainerd } from "../../src/images/image-store.ts";
+import { defaultCacheDir, ensureBinaries, ensureImage } from "../../src/index.ts";
 import { eventually, processesNaming, runElsewhere } from "../processes.ts";
 import { binDir } from "./cluster-fixture.ts";
 import { makeTestFolder } from "./test-folder.ts";
@@ -58,5 +59,20 @@ describe("the store of images", () => {
       [],
     );
     assert.deepEqual(processesNaming(stores), []);
+  });
+
+  // A workstation and a local market on one machine share the cache, and each can be the first.
+  it("opens in the packaged containerd if the newest one has made it", async () => {
+    const programsOf = (distribution: "conda" | "source") =>
+      ensureBinaries({ cacheDir: defaultCacheDir(), distribution });
+    const image = await ensureImage("pause", { cacheDir: defaultCacheDir() });
+    const store = await ensureImageStore({ cacheDir, binDir: await programsOf("source"), images: [image] });
+    const [root, run, packaged] = [join(folder, "root"), join(folder, "run"), await programsOf("conda")];
+    mkdirSync(run);
+    await adoptImageStore(store, root);
+    await withContainerd(packaged, root, run, async (socket) => {
+      const checked = await ctrOf(packaged, socket)(["images", "check", "--snapshotter", "overlayfs"]);
+      assert.match(checked, new RegExp(`^${image.reference} .* complete .* true\\s*$`, "m"));
+    });
   });
 });

@@ -8,6 +8,7 @@ import { addressesOf, startPair } from "./cluster-pair.ts";
 import { describeConnections } from "./connections.ts";
 import { describeIsolation } from "./isolation.ts";
 import { leftoversOf, machineChanges, machineState } from "./leftovers.ts";
+import { describeNeighbours, startCounters } from "./neighbours.ts";
 import { podCgroups } from "./pod-cgroup.ts";
 import { describePods } from "./running-pods.ts";
 import { startTenants } from "./tenants.ts";
@@ -16,7 +17,7 @@ import { describeWayOut } from "./way-out.ts";
 const machine = machineState();
 // One pair of clusters and one set of pods serve every suite here.
 const pair = await startPair();
-await startTenants(pair);
+const [counters] = await Promise.all([startCounters(pair), startTenants(pair)]);
 
 describe("two embedded clusters on one machine", () => {
   describePods(pair);
@@ -54,6 +55,8 @@ describe("two embedded clusters on one machine", () => {
       }
     }
   });
+
+  describeNeighbours(pair, counters);
 
   it("are gone when they are stopped, and the machine is as it was", async () => {
     await pair.stop();

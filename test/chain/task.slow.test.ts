@@ -1,4 +1,7 @@
-/** A task from the deposit to the withdrawal: on geth, behind the strictest public RPC, with a token like USDC and a real pod. */
+/**
+ * A task from the deposit to the withdrawal: on geth, behind the strictest public RPC, with a token like USDC and a real pod. The
+ * chain has Amsterdam's rules, because each lab's has Osaka's.
+ */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -10,7 +13,6 @@ import { BatchV1Api, KubeConfig } from "@kubernetes/client-node";
 import { type Hex, parseEther } from "viem";
 import { DEV_DEPLOYER } from "../../devnet/market/src/chain.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
-import type { Rules } from "../../devnet/market/src/geth.ts";
 import { deployMarket, mint } from "../../packages/client/test/chain.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
@@ -31,13 +33,7 @@ interface Shown {
   readonly status: { readonly extendedSeconds?: number };
 }
 
-export function describeTask(rules: Rules): void {
-  describe(`a market that is a year old, under the rules of ${rules}`, { timeout: 1_800_000 }, () =>
-    testTask(rules),
-  );
-}
-
-function testTask(rules: Rules): void {
+describe("a market that is a year old", { timeout: 1_800_000 }, () => {
   const cleanUp = new AsyncDisposableStack();
   const t = { after: (end: () => unknown) => cleanUp.defer(async () => void (await end())) } as never;
   const stateDir = scratchFolder();
@@ -54,7 +50,7 @@ function testTask(rules: Rules): void {
   }
 
   before(async () => {
-    geth = await startChain(t, { rules });
+    geth = await startChain(t);
     direct = await deployMarket(geth.rpcUrl, "test/UsdcLike");
     const ofDaemon = await startStrictRpc(t, geth.rpcUrl, BLOCKS.year);
     const chain = {
@@ -145,4 +141,4 @@ function testTask(rules: Rules): void {
     const { items } = await config.makeApiClient(BatchV1Api).listNamespacedJob({ namespace });
     return items[0]?.spec?.activeDeadlineSeconds ?? 0;
   }
-}
+});

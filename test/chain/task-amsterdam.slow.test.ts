@@ -1,3 +1,0 @@
-import { describeTask } from "./task.ts";
-
-describeTask("amsterdam");
