@@ -39,11 +39,11 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
   it("hires another provider through its gateway, follows it, and fetches its result", async () => {
     const consumer = await network.consumer();
     const { privateKey } = await network.account();
-    const { prelude, ...more } = cliTaskSettings(market, "/tmp/state");
+    const { prelude, env, ...more } = cliTaskSettings(market, "/tmp/state");
     const script = `set -e; cd /tmp; ${prelude}; export DEKUPER_KEY=$SPENDING_KEY; ${hiring()}; echo same > /output/answer`;
     const run = await consumer.start({
       script,
-      more: { ...more, env: { SPENDING_KEY: privateKey } },
+      more: { ...more, env: { ...env, SPENDING_KEY: privateKey } },
       resources: { memory: "512Mi", storage: "256Mi" },
       at: [first],
     });
@@ -72,9 +72,11 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
 
 describe("the command behind tinyproxy", () => {
   const { tcp, parts } = portsOf(second);
-  const begin = `${cliTaskSettings(market, "state").prelude}
+  const settings = cliTaskSettings(market, "state");
+  const begin = `${settings.prelude}
     dekuper() { ${process.execPath} ${join(root, "cli/bin/dekuper.mjs")} "$@"; }`;
   const envWith = async (proxy: string) => ({
+    ...settings.env,
     ...{ https_proxy: proxy, http_proxy: proxy, no_proxy: "", NO_PROXY: "" },
     DEKUPER_KEY: (await network.account()).privateKey,
   });

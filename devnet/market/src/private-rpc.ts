@@ -16,7 +16,7 @@ const CORS = {
 
 /**
  * What a public chain offers, and the clock. Anvil's other methods can act as any account, and so forge an allowance. The URL alone
- * must not allow that: a task that orders others has it in its command line, which other accounts can read.
+ * must not allow that: every task that orders others has it.
  */
 const ALLOWED_METHODS = [
   /^eth_(get\w+|\w+Filter|call|chainId|blockNumber|estimateGas|gasPrice|maxPriorityFeePerGas|feeHistory)$/,

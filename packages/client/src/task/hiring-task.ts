@@ -3,6 +3,9 @@ import { DekuperError, LOCAL_MARKET, type Network, singleQuoted } from "@dekuper
 /** The network file's name for the image with the `dekuper` command. */
 const CLI_IMAGE = "dekuper";
 
+/** Holds a local market's network file, whose RPC URL lets anybody order. Other accounts can read a command line, but no variable. */
+const LOCAL_NETWORK_VARIABLE = "LOCAL_MARKET_FILE";
+
 /** A network whose `rpcUrls` may be the user's own, which often contain an API key. */
 export interface NetworkWithOwnRpcs extends Network {
   /** The RPC URLs that tasks are given instead of `rpcUrls`. */
@@ -15,6 +18,8 @@ export interface CliTaskSettings {
   readonly image: string;
   /** The task's egress allowlist. It has to be a wildcard, because nodes can announce any address. */
   readonly network: string[];
+  /** The variables that `prelude` reads. */
+  readonly env: Record<string, string>;
   /** Shell lines that point the CLI at the market. The task's `env` cannot do this, because `DEKUPER_*` names are reserved. */
   readonly prelude: string;
 }
@@ -38,16 +43,18 @@ export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string):
   const rpcUrls = publicRpcUrls.map((url) =>
     isLocal ? url.replace(LOOPBACK, `$1${LOCAL_MARKET.host}`) : url,
   );
+  const file = JSON.stringify({ ...network, rpcUrls });
   const prelude = [
     `export DEKUPER_STATE=${singleQuoted(stateFolder)}`,
     'export DEKUPER_NETWORK="$DEKUPER_STATE/network.json"',
     ...(isLocal ? [`export DEKUPER_LOOPBACK=${LOCAL_MARKET.host}`] : []),
     'mkdir -p "$DEKUPER_STATE"',
-    `printf %s ${singleQuoted(JSON.stringify({ ...network, rpcUrls }))} > "$DEKUPER_NETWORK"`,
+    `printf %s ${isLocal ? `"$${LOCAL_NETWORK_VARIABLE}"` : singleQuoted(file)} > "$DEKUPER_NETWORK"`,
   ];
   return {
     image: CLI_IMAGE,
     network: isLocal || network.lab !== undefined ? ["*", LOCAL_MARKET.host] : ["*"],
+    env: isLocal ? { [LOCAL_NETWORK_VARIABLE]: file } : {},
     prelude: prelude.join("\n"),
   };
 }

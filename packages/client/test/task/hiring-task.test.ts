@@ -10,9 +10,10 @@ const images = { dekuper: "registry.example.org/node@sha256:00" };
 
 /** Returns the task's hosts, and what its command finds after the prelude. */
 function seenBy(market: Network) {
-  const { network, prelude } = cliTaskSettings(market, `${scratchFolder()}/it's`);
+  const { network, env, prelude } = cliTaskSettings(market, `${scratchFolder()}/it's`);
   const script = `${prelude}\necho "$DEKUPER_LOOPBACK"; cat "$DEKUPER_NETWORK"`;
-  const [loopback, file = ""] = execFileSync("sh", ["-ec", script], { encoding: "utf8" }).split("\n");
+  const said = execFileSync("sh", ["-ec", script], { encoding: "utf8", env: { ...process.env, ...env } });
+  const [loopback, file = ""] = said.split("\n");
   return { network, loopback, file: JSON.parse(file) };
 }
 
@@ -36,6 +37,12 @@ describe("a task that hires", () => {
       loopback: host,
       file: { ...file, rpcUrls: [`http://${host}:8545`] },
     });
+  });
+
+  it("has no secret URL of a local market in its command line, which other accounts can read", () => {
+    const file = { ...aNetwork(), local: true, rpcUrls: ["http://127.0.0.1:8545/hush"], images };
+    assert.doesNotMatch(cliTaskSettings(file, "/state").prelude, /hush/);
+    assert.match(seenBy(file).file.rpcUrls[0], /hush/);
   });
 
   it("asks for a lab's ports, and keeps the lab's addresses", () => {
