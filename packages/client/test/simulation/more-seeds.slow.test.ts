@@ -1,49 +1,85 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { it } from "node:test";
+import { sized } from "../../../../test/kit/sizes.ts";
 import { GOALS, missed } from "./goals.ts";
 import { RARE_JOB_GOALS } from "./jobs/events.ts";
 import { JOB_FAULTS } from "./jobs/faults.ts";
+import type { Request } from "./main.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
-import { BATCH, play, playAll, requireKept } from "./play.ts";
+import { MODEL_FAULTS } from "./models/faults.ts";
+import { BATCH, play, requireKept } from "./play.ts";
 import { SWEEP_FAULTS } from "./sweeps/faults.ts";
+import type { Invariant } from "./world.ts";
 
 const MAX_HISTORIES = 8_000;
 
-it("the supervisor keeps its promises in at least 2,000 histories, which have every event, phase and crash", async () => {
-  const reports = await playAll(1, 2_000);
-  // Some crashes occur once in a thousand histories, and any change of the source moves them to other seeds.
-  for (let played = 2_000; played < MAX_HISTORIES && missed(GOALS, reports).length > 0; played += BATCH)
-    reports.push(...(await playAll(played + 1, played + BATCH)));
-  assert.deepEqual(missed(GOALS, reports), []);
-});
+interface Simulation {
+  /** The test that replays one of its seeds. */
+  readonly file: string;
+  readonly kind?: Omit<Request, "first" | "last">;
+  /** More are played until each fault would have been caught, and each goal is reached. */
+  readonly minHistories: number;
+  readonly goals?: readonly string[];
+  readonly faults?: object;
+  /** The invariant that each fault must break. Default: any. */
+  readonly breaks?: Invariant;
+}
 
-it("sweeps pay for no trial twice in 200 histories", async () => {
-  requireKept(await play({ first: 1, last: 200, isSweep: true }), false, "sweeps");
-});
+const SIMULATIONS: Readonly<Record<string, Simulation>> = {
+  "the supervisor keeps its promises through every event, phase and crash": {
+    file: "simulation",
+    minHistories: sized(800, 2_000),
+    goals: GOALS,
+  },
+  "managed runs keep their promises": {
+    file: "simulation",
+    kind: { isManaged: true },
+    minHistories: sized(250, 1_000),
+    faults: MISSING_GUARDS,
+  },
+  "sweeps pay for no trial twice": {
+    file: "sweeps",
+    kind: { isSweep: true },
+    minHistories: sized(50, 200),
+    faults: SWEEP_FAULTS,
+  },
+  "shared machines lose, mix and repeat no job": {
+    file: "jobs",
+    kind: { sharesMachines: true },
+    minHistories: sized(150, 500),
+    goals: RARE_JOB_GOALS,
+    faults: JOB_FAULTS,
+  },
+  "no downloaded model is lost": {
+    file: "models",
+    kind: { hasFolders: true },
+    minHistories: sized(15, 40),
+    faults: MODEL_FAULTS,
+    breaks: "no downloaded model is lost",
+  },
+};
 
-for (const fault of Object.keys(SWEEP_FAULTS))
-  it(`sweeps break a promise when ${fault}`, async () => {
-    assert.ok((await play({ first: 1, last: 200, fault, isSweep: true })).violation);
+for (const [title, simulation] of Object.entries(SIMULATIONS))
+  it(title, async (t) => {
+    const { file, kind, faults = {}, breaks } = simulation;
+    let { minHistories, goals = [] } = simulation;
+    for (const fault of Object.keys(faults))
+      await t.test(`except when ${fault}`, async () => {
+        const { seed, violation } = await play({ ...kind, first: 1, last: BATCH, fault });
+        assert.ok(violation);
+        if (breaks !== undefined) assert.equal(violation.invariant, breaks);
+        minHistories = Math.max(minHistories, seed);
+      });
+
+    // Some crashes occur once in a thousand histories, and any change of the source moves them to other seeds.
+    let played = 0;
+    while (played < minHistories || (goals.length > 0 && played < MAX_HISTORIES)) {
+      const enough = { seed: minHistories, goals };
+      const report = await play({ ...kind, first: played + 1, last: played + BATCH, enough });
+      requireKept(report, kind?.isManaged, file);
+      played = report.seed;
+      goals = missed(goals, [report]);
+    }
+    assert.deepEqual(goals, []);
+    t.diagnostic(`${played} histories`);
   });
-
-it("shared machines lose, mix and repeat no job in 500 histories", async () => {
-  const report = await play({ first: 1, last: 500, sharesMachines: true });
-  requireKept(report, false, "jobs");
-  assert.deepEqual(missed(RARE_JOB_GOALS, [report]), []);
-});
-
-for (const fault of Object.keys(JOB_FAULTS))
-  it(`shared machines break a promise when ${fault}`, async () => {
-    assert.ok((await play({ first: 1, last: 500, fault, sharesMachines: true })).violation);
-  });
-
-describe("managed runs in a simulation", () => {
-  it(`keep their promises in ${BATCH} histories`, async () => {
-    await playAll(1, BATCH, true);
-  });
-
-  for (const fault of Object.keys(MISSING_GUARDS))
-    it(`break one when ${fault}`, async () => {
-      assert.ok((await play({ first: 1, last: BATCH, fault, isManaged: true })).violation);
-    });
-});
