@@ -48,14 +48,16 @@ const titleOf = ({ request, transactions }: Step): string =>
 
 /**
  * Losing a step's own peer, or the client. Once money has moved, each of the three is also lost for long. Only a transaction and
- * the key's delivery decide what is paid for, so without `--full` the other steps take turns at the short cuts.
+ * the key's delivery decide what is paid for, so without `--full` the other steps take turns at the short cuts, and the
+ * first step stands for all reads of the chain before a transaction.
  */
 function cutsAt(step: Step, index: number, hasLongCuts: boolean): Cut[] {
   const short = ([step.peer, "client"] as const).map((victim) => ({ step, victim, seconds: SHORT_SECONDS }));
   const victims = hasLongCuts && step.transactions > 0 ? (["RPC", "provider", "client"] as const) : [];
   const all = [...short, ...victims.map((victim) => ({ step, victim, seconds: LONG_SECONDS }))];
   if (step.request === "eth_sendRawTransaction" || step.request === "start") return all;
-  return sized(short.slice(index % short.length).slice(0, 1), all);
+  const isEarlyRead = step.peer === "RPC" && step.transactions === 0 && index > 0;
+  return sized(isEarlyRead ? [] : short.slice(index % short.length).slice(0, 1), all);
 }
 
 /** One consumer, whose commands meet one cut. */

@@ -21,6 +21,7 @@ const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
 const network = await TestMarket.open({
   mode: "light",
   providers: 3,
+  unendorsed: [], // a list of providers would qualify each of them for a controller
   images: ["busybox", "dekuper"],
   hosts: { privateHosts: [new URL(notify).host] },
 });
