@@ -23,7 +23,6 @@ import { TemporaryFolder } from "./lib/temporary-folder.ts";
 import { unassignedFiles } from "./lib/test-files.ts";
 import { runSuites } from "./lib/test-run.ts";
 import { preparations } from "./suites/preparations.ts";
-import { suites } from "./suites.ts";
 
 const USAGE = `npm test -- [options]
 
@@ -65,6 +64,10 @@ const { values, positionals } = orExit(() =>
     },
   }),
 );
+
+// Some suites' commands depend on the size.
+if (values.full) process.env.DEKUPER_TEST_FULL = "1";
+const { suites } = await import("./suites.ts");
 
 const checkout = new Checkout(root, passesFolder);
 const record = orExit(() => new TestRecord(checkout, { isFull: values.full }));
@@ -162,7 +165,6 @@ async function run(chosen: readonly Suite[], plan?: ChangedPlan): Promise<number
   const limit = isCi && !values.slow ? AbortSignal.timeout(CI_LIMIT_MINUTES * 60_000) : undefined;
   const signal = AbortSignal.any([interrupted.signal, ...(limit ? [limit] : [])]);
   setMaxListeners(0, signal);
-  if (values.full) process.env.DEKUPER_TEST_FULL = "1";
   if (values.stress) startBusyLoop();
   for (const folder of await TemporaryFolder.sweep())
     console.log(`Ended what a killed test run left running in ${folder}.`);

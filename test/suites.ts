@@ -1,6 +1,7 @@
 /** Declares every suite, with its tier and what it needs. Those that start markets or browsers are in `suites/`. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import { sized } from "./kit/sizes.ts";
 import type { Changes } from "./lib/changes.ts";
 import { isWithin } from "./lib/checkout.ts";
 import { isConfiguration } from "./lib/dependencies.ts";
@@ -26,7 +27,7 @@ const check = (
   needs: readonly Need[] = [],
 ): Suite => ({ group, name, command, counts: "command", needs });
 
-/** TypeScript 7 checks in a tenth of the time. Version 5 stays for tools that call it as a library. */
+/** TypeScript 7 checks in a tenth of the time. Version 6 stays for tools that call it as a library. */
 const types = (what: string, project: string): Suite => ({
   ...check(
     "types",
@@ -84,10 +85,11 @@ const inOneProcess = ({ flags = [], ...tests }: Omit<NodeTests, "group">): Suite
 const isolated = (tests: Omit<NodeTests, "group">): Suite[] =>
   nodeTests({ group: "units", concurrency: 2, ...tests });
 
+/** Only the linters run vet, which on a new machine analyses the whole standard library. */
 const goTests = (name: string, ...flags: string[]): Suite => ({
   group: "units",
   name,
-  command: ["go", "-C", "agent", "test", ...flags, "-count=1", "-v", "./..."],
+  command: ["go", "-C", "agent", "test", ...flags, "-vet=off", "-count=1", "-v", "./..."],
   counts: "go-test",
   files: filesOf("agent/**/*_test.go"),
 });
@@ -96,14 +98,19 @@ const goTests = (name: string, ...flags: string[]): Suite => ({
 const waiting: readonly Suite[] = [
   ...(
     [
-      ["oracle with a chain", "life/**/"],
-      ["oracle with peers", "peers/**/"],
-      ["oracle", "{,!(integration|life|peers)/**/}"],
+      ["oracle with a chain", "life/**/", ["leases/plan", "leases/loop.ts", "leases/steps.ts"]],
+      ["oracle with peers", "peers/**/", ["peers"]],
+      [
+        "oracle",
+        "{,!(integration|life|peers)/**/}",
+        ["offers/queue", "leases/bucket", "cluster/abilities.ts"],
+      ],
     ] as const
-  ).map(([name, folders]) =>
+  ).map(([name, folders, subject]) =>
     inOneProcess({
       name,
       files: [`oracle/test/${folders}*.test.ts`],
+      subject: subject.map((path) => `oracle/src/${path}`),
       isCostly: name !== "oracle",
       needs: ["contracts", "go"],
       isInMemory: true,
@@ -125,6 +132,11 @@ const waiting: readonly Suite[] = [
       "cli/test/{!(commands|runs)/**,commands,commands/!(runs)/**}/*.test.ts",
       "cli/test/{,commands/}runs/**/*.slow.test.ts",
     ],
+    subject: filesOf(
+      "cli/src/commands/{account,allowance}",
+      "cli/src/commands/runs/{approve,fetch,result,supervise}.ts",
+      "packages/client/src/{account,chain/pending.ts,run/steps/finish.ts,run/consent}",
+    ),
     needs: ["contracts"],
   }),
   inOneProcess({
@@ -137,6 +149,7 @@ const waiting: readonly Suite[] = [
   inOneProcess({
     name: "client with a chain and peers",
     files: ["packages/client/test/loopback/*.test.ts"],
+    subject: ["packages/client/src/account", "packages/client/src/node/bucket"],
     isCostly: true,
     needs: ["contracts"],
   }),
@@ -152,11 +165,11 @@ const inGo: readonly Suite[] = [
     needs: ["go", "python-venv", "program:shellcheck"],
     forChanges: lintOtherLanguages,
   }),
-  // The linters and the race tests run vet, which on a new machine analyses the whole standard library.
-  { ...goTests("programs in pods", "-vet=off"), needs: ["go"] },
+  { ...goTests("programs in pods"), needs: ["go"] },
   {
     ...goTests("data races in pods", "-race", "-short"),
     tier: "slow",
+    subject: ["agent"],
     needs: ["go", "gcc"],
     env: { CGO_ENABLED: "1" },
   },
@@ -167,10 +180,11 @@ const inGo: readonly Suite[] = [
     command: [
       "go",
       ...["-C", "agent", "test", "./cmd/agent", "-vet=off", "-count=1", "-v", "-timeout=1h"],
-      ...["-run=RandomHistories", "-seeds=1-200", "-reflink-seeds=201-212"],
+      ...["-run=RandomHistories", `-seeds=1-${sized(60, 200)}`, `-reflink-seeds=201-${sized(204, 212)}`],
     ],
     counts: "go-test",
     files: filesOf("agent/cmd/agent/*_test.go"),
+    subject: ["agent"],
     needs: ["go"],
   },
 ];
@@ -185,14 +199,20 @@ const units: readonly Suite[] = [
   inOneProcess({
     name: "client's inputs",
     files: ["packages/client/test/{node,task}/**/*.test.ts"],
+    subject: filesOf(
+      "packages/protocol/src/sealed",
+      "packages/client/src/{task/task,task/inputs/layout,data/restore,data/saved-tree,node/chunk-cache,node/inputs-copy}.ts",
+      "agent/internal/sealed/index.go",
+    ),
     isCostly: true,
     needs: ["contracts"],
   }),
   inOneProcess({ name: "projects", files: ["packages/project/test/**/*.test.ts"], needs: ["contracts"] }),
-  inOneProcess({ name: "tune", files: ["packages/tune/test/**/*.test.ts"] }),
+  inOneProcess({ name: "tune", files: ["packages/tune/test/**/*.test.ts"], subject: ["packages/tune"] }),
   inOneProcess({
     name: "simulation of the supervisor",
     files: ["packages/client/test/simulation/*.test.ts"],
+    subject: ["packages/client/src/run", "packages/client/src/lease", "packages/client/src/model"],
     isCostly: true,
   }),
   isolated({ name: "set-up and test run", files: ["test/setup/*.test.ts"], isCostly: true }),
@@ -208,7 +228,11 @@ const units: readonly Suite[] = [
     needs: ["python"],
     isCostly: true,
   }),
-  inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"] }),
+  inOneProcess({
+    name: "protocol",
+    files: ["packages/protocol/test/**/*.test.ts"],
+    subject: ["packages/protocol"],
+  }),
   inOneProcess({
     name: "app without a browser",
     files: ["frontend/test/{,!(browser|light|pods)/**/}*.test.ts"],
@@ -239,8 +263,14 @@ const ofContracts: readonly Suite[] = [
     needs: ["contracts"],
   },
   {
-    ...check("contracts", "Slither", ["node", "scripts/slither.ts"], ["contracts", "python-venv"]),
+    ...check(
+      "contracts",
+      "Slither",
+      ["node", "scripts/slither.ts"],
+      ["contracts", "python-venv", "gcc", "program:make"],
+    ),
     tier: "slow",
+    subject: ["contracts"],
   },
 ];
 
