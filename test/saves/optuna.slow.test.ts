@@ -9,7 +9,6 @@ import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
-import { sized } from "../kit/sizes.ts";
 import { smallTask } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 
@@ -26,7 +25,7 @@ interface Found {
   readonly damaged: readonly number[];
 }
 
-const KILLS = sized(["process", "pod"], ["process", "pod", "process"]);
+const KILLS = ["process", "pod", "process"] as const;
 
 const programs = pythonPrograms("optuna", join(import.meta.dirname, "optuna/requirements.txt"));
 // Pods that are plain processes can use this machine's Python, and print process ids that are valid here.
@@ -83,7 +82,7 @@ async function play(commits: boolean): Promise<void> {
   assert.deepEqual(column("select value from trial_values order by trial_id").slice(0, -1), saved);
 }
 
-describe("an Optuna study in SQLite that loses its process and its pod", { concurrency: true }, () => {
+describe("an Optuna study in SQLite that is killed three times", { concurrency: true }, () => {
   it("resumes with exactly the trials of its last commit", () => play(true));
   it("resumes with an intact database although it never commits", () => play(false));
 });
