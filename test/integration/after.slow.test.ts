@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { loseProvider } from "../kit/faults.ts";
 import { jsonHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -12,6 +13,7 @@ import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 import { logOf } from "./sdk-user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 3, unendorsed: [2] });
 after(() => network[Symbol.asyncDispose]());
 

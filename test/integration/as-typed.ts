@@ -1,16 +1,14 @@
-/** Commands of a repository as people type them, on real pods. */
+/** Commands of a repository as people type them. */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, describe, it } from "node:test";
+import { it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { TestMarket } from "../kit/market.ts";
+import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
-
-const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
-after(() => network[Symbol.asyncDispose]());
 
 const SMALL = "--cpu 1 --memory 1Gi --storage 1Gi --yes";
 const TRAIN = `import os, sys
@@ -24,7 +22,7 @@ open("../checkpoints/last.pt", "w").write("weights")
 `;
 
 /** Makes a repository. Its `type` runs a shell line in the folder `src`. */
-async function repository() {
+async function repository(network: TestMarket) {
   const folder = scratchFolder({
     ".gitignore": "data/\ncheckpoints/\n",
     "src/pkg/__init__.py": "WIDTH = 64",
@@ -42,25 +40,25 @@ async function repository() {
   return { git, user, type, saved };
 }
 
-describe("a repository", () => {
-  it("runs any command in the folder where it was typed, and stays clean", async () => {
-    const { git, type, saved } = await repository();
+export function testTypedCommands(network: TestMarket): void {
+  it("any command runs in the folder where it was typed, and the repository stays clean", async () => {
+    const { git, type, saved } = await repository(network);
     const said = await type(`dekuper run --gpu 2 ${SMALL} -- torchrun -m pkg.train "$PWD/../data/tiny.txt"`);
     assert.match(said, /trained 64 on letters with 2 in \/input\/src/);
     assert.deepEqual(saved("train-*/output/checkpoints/*"), ["weights"]);
     assert.equal(git("git status --porcelain"), "");
   });
 
-  it("starts a script with torchrun on two workers, because one of its modules joins a group", async () => {
-    const { type } = await repository();
+  it("a script starts with torchrun on two workers, because one of its modules joins a group", async () => {
+    const { type } = await repository(network);
     assert.match(
       await type(`dekuper run fit.py --workers 2 ${SMALL} -- ../data/tiny.txt`),
       /with 2 in \/input\/src/,
     );
   });
 
-  it("runs a command from Python", async () => {
-    const { user, saved } = await repository();
+  it("a repository's command runs from Python", async () => {
+    const { user, saved } = await repository(network);
     const call =
       'dekuper.run("python", ["fit.py", "../data/tiny.txt"], cpu=1, memory="1Gi", storage="1Gi", budget=5)';
     assert.equal(
@@ -70,25 +68,25 @@ describe("a repository", () => {
     assert.deepEqual(saved("fit-*/output/checkpoints/*"), ["weights"]);
   });
 
-  it("is on the machine of `shell --gpu`, which is paid until the shell ends", async () => {
-    const { user, type, saved } = await repository();
+  it("a repository is on the machine of `shell --gpu`, which is paid until the shell ends", async () => {
+    const { user, saved } = await repository(network);
     const shell = user.startOnTerminal("shell", "--gpu", "1", ...SMALL.split(" "));
     await shell.until(/\/input\/src[#$] /);
     shell.type("cat pkg/__init__.py > note; exit 3\n");
     assert.equal(await shell.ended, 3, shell.stdout());
-    assert.equal(JSON.parse(await type("dekuper show shell --json")).leases[0].state === "running", false);
+    const { leases } = await user.json<{ leases: { state: string }[] }>("show", "shell");
+    assert.notEqual((leases[0] ?? assert.fail()).state, "running");
     await until("the saved file", () =>
       saved("shell-*/output/src/note").find((text) => text === "WIDTH = 64"),
     );
   });
 
-  it("gives a command in a running task what the setup has exported", async () => {
-    const { type } = await repository();
-    const task =
-      "template: batch\\nsetup: export TOOL=ready\\ncommand: touch /tmp/up; sleep 600\\nduration: 10m";
-    await type(`printf '${task}' > hold.yaml && dekuper run hold.yaml --detach --yes`);
-    await type("dekuper shell hold -- sh -c 'until [ -e /tmp/up ]; do sleep 0.2; done'");
-    assert.equal(await type("dekuper shell hold -- sh -c 'echo $TOOL'"), "ready\n");
-    await type("dekuper stop hold --now");
+  it("a command in a running task gets what the setup has exported", async () => {
+    const { user } = await repository(network);
+    const file = user.task("hold", `echo begun; ${HOLD}`, { setup: "export TOOL=ready" });
+    await user.run("run", file, "--detach");
+    await user.untilLogged("hold", /begun/);
+    assert.equal(await user.run("shell", "hold", "--", "sh", "-c", "echo $TOOL"), "ready\n");
+    await user.run("stop", "hold", "--now");
   });
-});
+}

@@ -7,14 +7,15 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
-import { pythonPackages } from "../../scripts/python-programs.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killInPod, killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
-import { root } from "../lib/run-suite.ts";
+import { packagesFor } from "./trainer-packages.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
@@ -38,7 +39,7 @@ async function fetched(run: FollowedRun, to: string) {
 }
 
 /** Kills a worker's process or its pod at random moments. Each start must find a whole checkpoint that is newer than the last. */
-async function killRepeatedly(run: FollowedRun, workers: number) {
+async function killRepeatedly(run: FollowedRun) {
   let [from, killedAt, last] = [0, performance.now(), -1];
   for (let kills = 0; ; kills++) {
     const { text } = await run.line(BEGAN, from);
@@ -49,7 +50,7 @@ async function killRepeatedly(run: FollowedRun, workers: number) {
     const stepping = sleep(kills % 3 === 2 ? 1.2 * (performance.now() - killedAt) : 0);
     await run.line(/step \d+$/);
     await Promise.all([stepping, nextCheckpoint(run)]);
-    const [record, rank, delay] = [await run.record(), randomInt(workers), randomInt(2_000)];
+    const [record, rank, delay] = [await run.record(), randomInt(WORKERS), randomInt(2_000)];
     const { podUid } = await podOf((await run.provider()).kubeconfig, record.taskId, rank);
     await sleep(delay);
     [from, killedAt, last] = [run.lines.length, performance.now(), step];
@@ -63,14 +64,12 @@ async function killRepeatedly(run: FollowedRun, workers: number) {
   }
 }
 
-describe("a training that is killed at random moments always resumes from a whole checkpoint", {
-  concurrency: 2,
-}, () => {
+describe("a restart finds a whole checkpoint", { concurrency: 4 }, () => {
   const from = join(import.meta.dirname, "checkpoints");
   const torch = { template: "pytorch", env: { OMP_NUM_THREADS: "1" } };
   const resources = { cpu: 1, memory: "1Gi", storage: "1Gi", duration: "1h" };
 
-  it(`with ${WORKERS} workers and torch.distributed.checkpoint`, async () => {
+  it(`if ${WORKERS} workers with torch.distributed.checkpoint are killed at random moments`, async () => {
     const task = {
       ...torch,
       name: "sharded",
@@ -80,22 +79,13 @@ describe("a training that is killed at random moments always resumes from a whol
       resources,
     };
     await using run = await FollowedRun.start(network, { task, from });
-    await killRepeatedly(run, WORKERS);
+    await killRepeatedly(run);
   });
 
-  it("with Trainer", async () => {
-    const site = pythonPackages("trainers", join(root, "packages/python/test/requirements.txt"));
-    const command = "PYTHONPATH=$PWD/site:$PYTHONPATH exec python3 trainer.py";
-    const task = { ...torch, name: "trainer", command, inputs: ["trainer.py", site], resources };
-    await using run = await FollowedRun.start(network, { task, from });
-    await killRepeatedly(run, 1);
-  });
-
-  for (const name of ["trainer", "accelerate", "lightning", "dcp"])
-    it(`also if ${name} dies inside a save, twice`, async () => {
-      const site = pythonPackages("trainers", join(root, "packages/python/test/requirements.txt"));
-      const inputs = ["aimed.py", ...(name === "dcp" ? [] : [site])];
-      const command = `PYTHONPATH=$PWD/site:$PYTHONPATH python3 -B aimed.py ${name} || exit 1`;
+  for (const name of ["trainer", "accelerate", "lightning", "dcp"] as const)
+    it(`if ${name} dies inside a save, twice`, async () => {
+      const inputs = ["aimed.py", ...(name === "dcp" ? [] : [packagesFor(name)])];
+      const command = `PYTHONPATH=$PWD/site:$PYTHONPATH python3 aimed.py ${name} || exit 1`;
       await using run = await FollowedRun.start(network, {
         task: { ...torch, name, command, inputs, resources },
         from,
@@ -107,10 +97,8 @@ describe("a training that is killed at random moments always resumes from a whol
       const starts = run.lines.flatMap(({ text }) => BEGAN.exec(text)?.[0] ?? []);
       assert.deepEqual(starts, ["began after 0", "began after 2", "began after 2"]);
     });
-});
 
-describe("a task that saves", { concurrency: 3 }, () => {
-  it("faster than a copy takes, and over its last save, still gets whole checkpoints", async () => {
+  it("if a task saves faster than a copy takes, and over its last save", async () => {
     // Each byte of both files is the step's last digit.
     const command = `cd $CHECKPOINT_DIR; n=0
 while :; do n=$((n+1))
@@ -135,7 +123,7 @@ done`;
     }
   });
 
-  it("and dies in `torch.save`, under a launcher that outlives it, resumes from the save before", async () => {
+  it("if a task dies in `torch.save`, under a launcher that outlives it", async () => {
     const files = {
       "dies.py": `import os, signal, subprocess, torch
 path = os.environ["CHECKPOINT_DIR"] + "/last.pt"
@@ -168,7 +156,7 @@ torch.save({"step": 2, "weights": torch.ones(2**20)}, Dying())`,
     await run.line(/^began after 1$/, 0);
   });
 
-  it("and commits in Python restarts from that commit, while the same call does nothing at home", async () => {
+  it("which is that of a commit in Python, while the same call does nothing at home", async () => {
     const script = `import os, pathlib, time, dekuper
 state = pathlib.Path(os.environ["CHECKPOINT_DIR"], "state")
 if state.exists():
@@ -191,7 +179,7 @@ raise SystemExit(1)`;
     assert.equal(await run.user.python("import dekuper; print(dekuper.commit())").output(), "None\n");
   });
 
-  it("for a long time under torchrun is waited for by `stop`, if its `grace` allows that", async () => {
+  it("because `stop` waits for a long save under torchrun, if its `grace` allows that", async () => {
     const files = {
       "slow.py": `import os, signal, sys, time
 def save(*_):

@@ -7,6 +7,7 @@ import type { DeletionReport } from "@dekuper/client";
 import type { Hex } from "viem";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
@@ -14,6 +15,7 @@ import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 import { assertNoStepLost, counter, startCounter } from "./counter.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 2, images: ["busybox", "dekuper"] });
 after(() => network[Symbol.asyncDispose]());
 const providers = [network.provider(0), network.provider(1)] as const;

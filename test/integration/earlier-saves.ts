@@ -27,10 +27,14 @@ export async function atEpoch52(network: TestMarket, name: string): Promise<Foll
 async function untilSaved(run: FollowedRun, epoch: number): Promise<void> {
   const [to, text] = [run.user.path("checkpoint"), `epoch ${epoch}\n`];
   await until(text, async () => (await textAt(run.user.project, "got/output/last.pt")) === text);
-  await until(`the checkpoint of ${text}`, async () => {
-    await run.ask("fetch", ["--checkpoint", "--to", to]).catch(() => undefined);
-    return (await textAt(to, "output/last.pt")) === text;
-  });
+  await until(
+    `the checkpoint of ${text}`,
+    async () => {
+      await run.ask("fetch", ["--checkpoint", "--to", to]).catch(() => undefined);
+      return (await textAt(to, "output/last.pt")) === text;
+    },
+    { intervalMs: 2_000 },
+  );
 }
 
 /** Lets the script overwrite its save, ends the run, deletes this machine's copies, and fetches the save from before. */

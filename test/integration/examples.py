@@ -52,6 +52,8 @@ importlib.import_module("torch._dynamo")
 
 run("ddp-alone", "train-ddp/train.py")
 run("ddp-four", "train-ddp/train.py", processes=4)
+for steps in (100, 200):
+    run("ddp-resumed", "train-ddp/train.py", processes=2, STEPS=steps)
 run("tune-whole", "tiny-lm/tune.py", STEPS=70)
 for steps in (50, 70):
     run("tune-resumed", "tiny-lm/tune.py", STEPS=steps)

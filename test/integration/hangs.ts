@@ -1,4 +1,4 @@
-/** Five ways in which a training on Gloo hangs, for the test and the benchmark. */
+/** Five ways in which a training on Gloo hangs, for the benchmark. The test takes one, and `agent/internal/hang` tests each kind of wait. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -7,6 +7,7 @@ import { ensureLightImage } from "../../devnet/light/src/images/images.ts";
 import { defaultCacheDir } from "../../packages/kubernetes/src/layout.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { Program } from "../kit/program.ts";
+import { sized } from "../kit/sizes.ts";
 
 const FOLDER = join(import.meta.dirname, "healthy");
 
@@ -19,7 +20,11 @@ it("no healthy program comes near an alarm", async (t) => {
 
   // In a network of their own, the programs reach nothing, and the machine's traffic cannot pass for their progress.
   const test = "go -C agent test ./cmd/agent -tags=healthy -run=HealthyProgram -parallel=20 -count=1 -v";
-  const env = { HEALTHY_VENV: venv, HEALTHY_PAUSES: join(FOLDER, "pauses.py") };
+  const env = {
+    HEALTHY_VENV: venv,
+    HEALTHY_PAUSES: join(FOLDER, "pauses.py"),
+    HEALTHY_BUSY_DURATION: sized("50s", "150s"),
+  };
   const output = await new Program("unshare", ["--net", "sh", "-c", `ip link set lo up && ${test}`], {
     env,
   }).output();

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { isOver, type RunSummary } from "../../packages/client/src/chain/runs.ts";
 import { readQueue } from "../../packages/client/src/transport/read-queue.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import type { Consumer } from "../kit/consumer.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { jsonHere, outputHere } from "../kit/in-process.ts";
@@ -11,6 +12,7 @@ import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 1 });
 after(() => network[Symbol.asyncDispose]());
 

@@ -1,19 +1,18 @@
-/** Models under FSDP2 at two providers with two workers each, of which one provider is lost. */
+/** A model under FSDP2 at two providers with two workers each, of which one provider is lost. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { after, describe, it } from "node:test";
-import { pythonPackages } from "../../scripts/python-programs.ts";
-import { downloadModel } from "../cases/mirrors.ts";
+import { after, it } from "node:test";
+import type { MarketMode } from "../../devnet/market/src/mode.ts";
 import { loseProvider } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { Env } from "../kit/program.ts";
-import { sized, unlessFull } from "../kit/sizes.ts";
-import { root } from "../lib/run-suite.ts";
+import { sized } from "../kit/sizes.ts";
 
-// Each test loses one provider.
-const network = await TestMarket.open({ providers: sized(3, 4), images: ["busybox", "torch"] });
+// Only a real pod holds a worker to its memory.
+const mode = sized<MarketMode>("light", "kubernetes");
+const network = await TestMarket.open({ mode, providers: 3, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
 const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+) and (\[.*\]), loss (\S+) (\S+)/;
@@ -21,21 +20,16 @@ const MEMORY_MIB = 1536;
 /** By how much of itself a large weight may differ: about 16 roundings of float32. All others are equal bit for bit. */
 const ROUNDING = 2e-6;
 
-/** Asserts that the replacement of a lost provider ends with the survivor's weights, which have learned. Returns their bytes. */
-async function trainThroughALoss(
-  script: string,
-  resources: object,
-  inputs: readonly string[] = [],
-): Promise<number> {
+it("the replacement of a lost provider ends with the survivor's weights, which have learned", async () => {
   const task = {
     name: "large",
     template: "pytorch",
     providers: 2,
     workers: 4,
-    command: `PYTHONPATH=$PWD/site:$PYTHONPATH exec torchrun ${script}`,
-    inputs: [script, "trial.py", ...inputs],
-    env: { GLOO_SOCKET_IFNAME: "eth0", ...sized<Env>({ LAYERS: "2", VOCABULARY: "2000" }, {}) },
-    resources: { cpu: 1, duration: "1h", ...resources },
+    command: "exec torchrun too_large.py",
+    inputs: ["too_large.py", "trial.py"],
+    env: { GLOO_SOCKET_IFNAME: "eth0", ...sized<Env>({ LAYERS: "2" }, {}) },
+    resources: { cpu: 1, duration: "1h", memory: `${MEMORY_MIB}Mi`, storage: "512Mi" },
   };
   await using run = await FollowedRun.start(network, { task, from: join(import.meta.dirname, "large") });
   await run.line(/provider 0 joins the run/, 0);
@@ -43,9 +37,9 @@ async function trainThroughALoss(
   await run.line(/^\W*(worker-)?2\W.*holding/, 0);
   const [lost, from] = [await run.provider(1), run.lines.length];
   await loseProvider(network, lost);
-  console.log(`${script}: ${lost.name} is lost`);
+  console.log(`${lost.name} is lost`);
   await run.line(/provider 1 joins the run after [1-9]/, from);
-  console.log(`${script}: its replacement has joined`);
+  console.log("its replacement has joined");
   await run.consumer.exec(await run.record(), ["touch", "/tmp/.dekuper-go"]);
   await run.command.ended;
   assert.equal(run.command.child.exitCode, 0, run.command.tail());
@@ -61,19 +55,6 @@ async function trainThroughALoss(
     assert.deepEqual([ours.length, apart], [theirs.length, []], run.command.tail());
     assert.ok(Number(after) < 0.9 * Number(before), line);
   }
-  return Number(ends[0]?.[2]);
-}
-
-describe("two providers end with equal weights after the loss of one", { timeout: 3_600_000 }, () => {
-  it(sized("with a sharded model", "with a model that does not fit a worker's memory"), async () => {
-    const bytes = await trainThroughALoss("too_large.py", { memory: `${MEMORY_MIB}Mi`, storage: "512Mi" });
-    assert.ok(bytes > sized(32, MEMORY_MIB) * 2 ** 20, `${bytes} bytes`);
-  });
-
-  it("with distilgpt2 and Trainer", { skip: unlessFull }, async () => {
-    const tests = join(root, "packages/python/test");
-    const site = pythonPackages("trainers", join(tests, "requirements.txt"));
-    const inputs = [site, await downloadModel(), join(tests, "accelerate_on_cpus.py")];
-    await trainThroughALoss("pretrained.py", { memory: "3Gi", storage: "3Gi" }, inputs);
-  });
+  const bytes = Number(ends[0]?.[2]);
+  assert.ok(bytes > sized(32, MEMORY_MIB) * 2 ** 20, `${bytes} bytes`);
 });

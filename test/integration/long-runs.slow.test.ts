@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NO_COPY } from "@dekuper/protocol";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { checkpointBucket } from "../../packages/client/src/node/bucket/checkpoints.ts";
-import { BUCKETS, enterOwnNetwork } from "../cases/own-internet.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { drain, killDaemon, restartDaemon } from "../kit/faults.ts";
 import type { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -18,13 +18,14 @@ import { sharingFault } from "../kit/shared-fault.ts";
 import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { installMinio } from "../provider/programs.ts";
+import { BUCKET_ADDRESS, enterBucketNetwork } from "./bucket-network.ts";
 import { assertNoStepLost, counter, startCounter, WEIGHTS } from "./counter.ts";
 import { startMinio } from "./minio.ts";
 
-await installMinio();
-await enterOwnNetwork();
-const network = await TestMarket.open({ providers: 3, images: ["busybox"] });
-const minio = await startMinio(network.state.path("minio"), BUCKETS);
+await enterBucketNetwork(installMinio);
+reuseCommandProcesses();
+const network = await TestMarket.open({ mode: "light", providers: 3 });
+const minio = await startMinio(network.state.path("minio"), BUCKET_ADDRESS);
 after(async () => {
   await minio.close();
   await network[Symbol.asyncDispose]();
@@ -159,11 +160,14 @@ describe("checkpoints in a bucket", () => {
   });
 });
 
-describe("a follower", () => {
+describe("a follower", { concurrency: true }, () => {
+  /** Each run has a provider of its own, and the dearest one as its possible replacement. */
+  const at = (index: number) => ({ only: [index, 2].map((one) => network.provider(one).operator.address) });
+
   it("stops nothing when its line is broken: first to the nodes, then to the chain too", async () => {
     // The follower gets a group of its own, by which this namespace's firewall knows its packets. Its threads cannot set one.
     const NODE_OPTIONS = "--import=data:text/javascript,try{process.setgid(4242)}catch{}";
-    await using run = await startCounter(network, counter("offline"), { NODE_OPTIONS });
+    await using run = await startCounter(network, counter("offline", at(0)), { NODE_OPTIONS });
     await until("a witness", async () => (await run.status()).witnesses);
     const nft = (input: string) => execFileSync("nft", [input]);
     const step = async () => (await run.status()).attempts?.[0]?.steps?.last ?? 0;
@@ -189,7 +193,7 @@ describe("a follower", () => {
   });
 
   it("stops nothing when it has slept, or while a daemon restarts on purpose", async () => {
-    await using run = await startCounter(network, counter("patient"));
+    await using run = await startCounter(network, counter("patient", at(1)));
     const provider = await run.provider();
     const [witness = "0x"] = await until("a witness", async () => (await run.status()).witnesses);
     const { links } = run.consumer.session;

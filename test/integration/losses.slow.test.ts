@@ -1,8 +1,12 @@
-/** What runs keep when a pod or a provider is lost. `light-market.test.ts` and `failures.test.ts` have the plain replacements. */
+/** What runs keep when a pod or a provider is lost. `light-market.test.ts` has the plain replacements. */
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { stopRun, watchRun } from "@dekuper/client";
+import { folderSink } from "@dekuper/client/node";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { freeze, killWorker, loseProvider } from "../kit/faults.ts";
 import type { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -11,8 +15,10 @@ import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { aTraining, COPIED, managedBy, type Shown, UNDISTURBED } from "../managed/training.ts";
 import { assertKept, atEpoch52 } from "./earlier-saves.ts";
+import { countingProject } from "./resume.ts";
 import { SHOW, VolumeUser } from "./volume-user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 3, images: ["busybox", "dekuper"] });
 after(() => network[Symbol.asyncDispose]());
 
@@ -62,6 +68,24 @@ describe("when a provider is lost", { concurrency: true }, () => {
       await assertKept(moved, strike);
     },
   );
+
+  itAfterLoss("a script that saves beside its code goes on from this machine's copy", async (strike) => {
+    const consumer = await network.consumer();
+    const { market, links, key } = consumer.session;
+    const path = join(countingProject("lost", { duration: "30m" }), "task.yaml");
+    const first = await consumer.startFile(path, {}, [lost]);
+    const output = await folderSink(consumer.user.path("got"));
+    for await (const event of watchRun({ market, links, key, run: first, output }))
+      if (event.kind === "output" && (await output.copy())?.shadowed.some(({ origin }) => origin?.work))
+        break;
+    await strike();
+    await market.stopLeases(first.taskId);
+    const task = await consumer.load(path, {}, { salt: first.spec.salt });
+    const run = await consumer.replace({ run: first, task, output });
+    assert.notEqual(consumer.providerOf(run).name, lost.name);
+    await consumer.untilLogged(run, "1\n2 2 1 the run's\n"); // this client kept no checkpoint
+    await stopRun({ market, links, run });
+  });
 
   itAfterLoss(
     "a managed run that finds no other leaves its checkpoint with the controller, for --resume",

@@ -5,6 +5,7 @@ import { after, describe, it } from "node:test";
 import { moveRun } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { drain } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -12,9 +13,11 @@ import { until } from "../kit/until.ts";
 import { aTraining, managedBy, type Shown, UNDISTURBED } from "../managed/training.ts";
 import { assertNoStepLost, counter, startCounter, WEIGHTS } from "./counter.ts";
 import { anSdkUser, logOf } from "./sdk-user.ts";
+import { testSlurmAfterMove } from "./slurm.ts";
 import { testSplitAfterMove } from "./split.ts";
 import { foundIn, SHOW, VolumeUser } from "./volume-user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 3, images: ["busybox", "dekuper"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second, third] = [network.provider(0), network.provider(1), network.provider(2)];
@@ -34,7 +37,7 @@ const withOwn = <Links extends object>(links: Links, own: Partial<Links>): Links
     get: (_, name) => Reflect.get(own, name) ?? Reflect.get(links as object, name)?.bind(links),
   }) as Links;
 
-describe("a move", { concurrency: 3 }, () => {
+describe("a move", { concurrency: 4 }, () => {
   it("passes the state from node to node, with the run's volume, and `logs -f` follows it", async () => {
     const before = `${WEIGHTS}; echo x >> /data/starts; echo starts $(wc -l < /data/starts)`;
     await using run = await startCounter(
@@ -239,6 +242,7 @@ echo 1 > shard$NODE_RANK.pt; test $NODE_RANK = 1 || echo 1 > meta.json; exec sle
   });
 
   testSplitAfterMove(network);
+  testSlurmAfterMove(network);
 });
 
 describe("a follower", () => {

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { after, describe } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { testKeptMachine, testNextRun } from "./next-run.ts";
 import { testSplitOnKeptMachine } from "./split.ts";
 
-const network = await TestMarket.open();
+reuseCommandProcesses();
+const network = await TestMarket.open({ mode: "light" });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers;
 assert.ok(first && second);

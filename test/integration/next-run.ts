@@ -20,9 +20,11 @@ async function aProject(network: TestMarket) {
   mkdirSync(cwd);
   const write = (name: string, content: string | Buffer) => writeFileSync(join(cwd, name), content);
   const user = own.user.with({ project: cwd, env: { XDG_RUNTIME_DIR: own.user.stateDir } });
-  const start = (args: readonly string[], env?: Env) => user.with({ env }).start("--yes", ...args);
+  /** Starts a command in a process of its own. */
+  const start = (args: readonly string[], env: Env) =>
+    user.program(process.execPath, [user.command, "--yes", ...args], { env });
   const dekuper = async (args: readonly string[], exitCode = 0) => {
-    const command = start(args);
+    const command = user.start("--yes", ...args);
     return { text: await command.output(exitCode), notes: command.stderr() };
   };
   const json = async (args: readonly string[], exitCode = 0) =>

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { restartDaemon } from "../kit/faults.ts";
 import { askHere, jsonHere, outputHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -9,6 +10,7 @@ import { GO } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => network[Symbol.asyncDispose]());
 

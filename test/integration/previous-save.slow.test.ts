@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 1 });
 after(() => network[Symbol.asyncDispose]());
 

@@ -12,10 +12,10 @@ import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 import { openOffice, PROXY } from "./office.ts";
 
-const network = await TestMarket.open({ providers: 2, images: ["busybox", "dekuper"] });
+const network = await TestMarket.open({ providers: 1, images: ["busybox", "dekuper"] });
 after(() => network[Symbol.asyncDispose]());
 const market = network.record.network;
-const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
+const provider = network.provider(0);
 const rpcPort = Number(new URL(market.rpcUrls[0] ?? "").port);
 
 function portsOf({ nodeDir }: LocalProvider): Record<"tcp" | "parts" | "http", number> {
@@ -23,11 +23,11 @@ function portsOf({ nodeDir }: LocalProvider): Record<"tcp" | "parts" | "http", n
   return { tcp: Number(listen[0].split("/")[4]), parts: partsPort, http: httpPort };
 }
 
-/** A script that sends 8 MB to the second provider, and checks what comes back. */
+/** A script that sends 8 MB to the provider, and checks what comes back. */
 const hiring = (more = {}, prepare = "") => `
   head -c 8000000 /dev/urandom > data
   echo '${JSON.stringify({
-    ...{ name: "inner", template: "batch", inputs: ["data"], only: [second.operator.address], ...more },
+    ...{ name: "inner", template: "batch", inputs: ["data"], ...more },
     command: "echo the inner task run$((1 + 1)); cp /input/data /output/",
     resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" },
   })}' > task.yaml
@@ -36,7 +36,7 @@ const hiring = (more = {}, prepare = "") => `
   cmp data got/output/data`;
 
 describe("a task with the image `dekuper`", { concurrency: true }, () => {
-  it("hires another provider through its gateway, follows it, and fetches its result", async () => {
+  it("orders another task through its gateway, follows it, and fetches its result", async () => {
     const consumer = await network.consumer();
     const { privateKey } = await network.account();
     const { prelude, env, ...more } = cliTaskSettings(market, "/tmp/state");
@@ -45,7 +45,6 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
       script,
       more: { ...more, env: { ...env, SPENDING_KEY: privateKey } },
       resources: { memory: "512Mi", storage: "256Mi" },
-      at: [first],
     });
     const { log, output } = await consumer.result(run);
     assert.equal(output.get("answer"), "same\n", log);
@@ -57,12 +56,11 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
     const consumer = await network.consumer();
     const logOf = async (hosts: string[], port: number) => {
       const script = `printf 'CONNECT ${LOCAL_MARKET.host}:${port} HTTP/1.1\\r\\nHost: market\\r\\n\\r\\n' | (cat; sleep 12) | nc 127.0.0.1 29398`;
-      return (await consumer.result(await consumer.start({ script, more: { network: hosts }, at: [first] })))
-        .log;
+      return (await consumer.result(await consumer.start({ script, more: { network: hosts } }))).log;
     };
     const [named, ...others] = await Promise.all([
       logOf([LOCAL_MARKET.host], rpcPort),
-      logOf([LOCAL_MARKET.host], portsOf(first).http),
+      logOf([LOCAL_MARKET.host], portsOf(provider).http),
       logOf(["*"], rpcPort),
     ]);
     assert.match(named, /^HTTP\/1.1 200/m);
@@ -71,7 +69,7 @@ describe("a task with the image `dekuper`", { concurrency: true }, () => {
 });
 
 describe("the command behind tinyproxy", () => {
-  const { tcp, parts } = portsOf(second);
+  const { tcp, parts } = portsOf(provider);
   const settings = cliTaskSettings(market, "state");
   const begin = `${settings.prelude}
     dekuper() { ${process.execPath} ${join(root, "cli/bin/dekuper.mjs")} "$@"; }`;

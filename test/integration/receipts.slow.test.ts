@@ -9,11 +9,13 @@ import type { Verdict } from "../../packages/client/src/data/receipt/verdict.ts"
 import type { Verification } from "../../packages/client/src/data/receipt/verify.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { followGuide } from "../end-to-end/guides.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { User } from "../kit/user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => network[Symbol.asyncDispose]());
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { loseProvider } from "../kit/faults.ts";
 import { askHere, jsonHere, outputHere, runHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -9,6 +10,7 @@ import { HOLD, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 4, unendorsed: [0, 2, 3] });
 after(() => network[Symbol.asyncDispose]());
 

@@ -1,16 +1,12 @@
-/** Slurm scripts on real pods, and what a pod observes about a command that succeeds. */
+/** Slurm scripts, through the command. */
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import { after, describe, it } from "node:test";
+import { it } from "node:test";
 import type { Incident } from "../../packages/client/src/model/incidents.ts";
-import { pythonPackages } from "../../scripts/python-programs.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
-
-const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
-after(() => network[Symbol.asyncDispose]());
+import { packagesFor } from "./trainer-packages.ts";
 
 const SMALL = ["--cpu", "1", "--storage", "2Gi", "--wait", "--to", "got"];
 
@@ -40,13 +36,10 @@ print(f"sum {total.item()}")
 dist.destroy_process_group()
 `;
 
-describe("a Slurm script", { timeout: 1_800_000 }, () => {
-  it("starts Lightning, torchrun and mpirun on two nodes", async () => {
+export function testSlurmScripts(network: TestMarket): void {
+  it("a Slurm script starts Lightning, torchrun and mpirun on two nodes", async () => {
     const { user } = await network.consumer();
-    const site = pythonPackages(
-      "trainers",
-      join(import.meta.dirname, "../../packages/python/test/requirements.txt"),
-    );
+    const site = packagesFor("lightning");
     user.write({
       "train.py": LIGHTNING,
       "sum.py": SUM,
@@ -71,28 +64,7 @@ echo mpi $(mpirun --bind-to none hostname | sort)
     assert.equal(incidents, undefined);
   });
 
-  it("keeps its job id, and gives all nodes the save of rank 0, after a move and a resume", async () => {
-    const { user } = await network.consumer();
-    user.write({
-      "job.sbatch":
-        "#!/bin/sh\n#SBATCH -J moss -N2 --mem=128 -t 20\nmkdir -p $SLURM_JOB_ID\nsrun sh task.sh\n",
-      "task.sh": `cd $SLURM_JOB_ID; saves=$(cat saves 2>/dev/null || echo 0)
-        trap '[ $SLURM_PROCID = 0 ] && echo $((saves + 1)) >saves; exit 0' TERM
-        echo task $SLURM_PROCID found $saves; [ $saves = 2 ] || ${HOLD}`,
-    });
-    const run = user.start("run", "job.sbatch", "--yes", ...SMALL);
-    const untilFound = async (saves: number): Promise<void> => {
-      for (const rank of [0, 1]) await run.until(new RegExp(`task ${rank} found ${saves}`));
-    };
-    await untilFound(0);
-    await user.run("move", "moss");
-    await untilFound(1);
-    await user.run("stop", "moss");
-    await run.ended;
-    assert.match(await user.run("run", "job.sbatch", ...SMALL, "--resume"), /task 1 found 2/);
-  });
-
-  it("runs its array as a sweep, within the limit", async () => {
+  it("a Slurm script runs its array as a sweep, within the limit", async () => {
     const { user } = await network.consumer();
     user.write({
       "job.sh": `#SBATCH --array=2-6:4%1 --mem=128 -t 20\necho $1 $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT; absent
@@ -109,10 +81,8 @@ echo mpi $(mpirun --bind-to none hostname | sort)
     );
     assert.match(user.read("got/job-2/log"), /seed 6 of 2/);
   });
-});
 
-describe("a script's habits", { timeout: 600_000 }, () => {
-  it("hold for its environment, its project's path, PYTHONPATH and $SCRATCH, and leave no trace in the result", async () => {
+  it("a Slurm script's habits hold for its environment, its project's path, PYTHONPATH and $SCRATCH, and leave no trace in the result", async () => {
     const { user } = await network.consumer();
     user.write({
       "env/pyvenv.cfg": "",
@@ -152,56 +122,28 @@ mkdir $PROJECT/results; echo 0.93 | xargs echo >$PROJECT/results/score.txt`,
     assert.doesNotMatch(said, /cannot see|bin\/activate/);
     assert.doesNotMatch(user.read("got/log"), /does not come back/);
   });
-});
+}
 
-describe("the outcome", { timeout: 600_000 }, () => {
-  it("names every worker's killed processes and skipped lines after a success, and so does a later show", async () => {
+/** The market needs two providers. */
+export function testSlurmAfterMove(network: TestMarket): void {
+  it("keeps a Slurm script's job id, and gives all nodes the save of rank 0, also after a resume", async () => {
     const { user } = await network.consumer();
-    const file = user.task(
-      "quiet",
-      "if [ $NODE_RANK = 0 ]; then absent || true; else setsid sleep 900 & fi; true",
-      {
-        workers: 2,
-      },
-    );
-    const wanted = [
-      { kind: "not-run", count: 1, rank: 0, reason: "not-found", program: "absent" },
-      { kind: "left-running", count: 1, rank: 1, command: "sleep" },
-    ];
-    assert.deepEqual((await user.json("run", file, "--wait")).incidents, wanted);
-    assert.deepEqual((await user.json("show", "quiet")).incidents, wanted);
-  });
-
-  it("blames a /dev/shm that was full for a moment, and its remedy cures the run", async () => {
-    const { user } = await network.consumer();
-    // The segment has no name, and is freed when the process dies of SIGBUS.
     user.write({
-      "fill.py": `import mmap, tempfile
-with tempfile.TemporaryFile(dir="/dev/shm") as file:
-    file.truncate(300 << 20)
-    segment = mmap.mmap(file.fileno(), 0)
-    for at in range(0, len(segment), 4096):
-        segment[at] = 1`,
+      "job.sbatch":
+        "#!/bin/sh\n#SBATCH -J moss -N2 --mem=128 -t 20\nmkdir -p $SLURM_JOB_ID\nsrun sh task.sh\n",
+      "task.sh": `cd $SLURM_JOB_ID; saves=$(cat saves 2>/dev/null || echo 0)
+        trap '[ $SLURM_PROCID = 0 ] && echo $((saves + 1)) >saves; exit 0' TERM
+        echo task $SLURM_PROCID found $saves; [ $saves = 2 ] || ${HOLD}`,
     });
-    const flags = ["--cpu", "1", "--storage", "2Gi", "--yes", "--wait", "--json", "--memory"];
-    const run = user.start("run", "fill.py", ...flags, "512Mi");
+    const run = user.start("run", "job.sbatch", "--yes", ...SMALL);
+    const untilFound = async (saves: number): Promise<void> => {
+      for (const rank of [0, 1]) await run.until(new RegExp(`task ${rank} found ${saves}`));
+    };
+    await untilFound(0);
+    await user.run("move", "moss");
+    await untilFound(1);
+    await user.run("stop", "moss");
     await run.ended;
-    const { incidents, advice } = JSON.parse(run.stdout());
-    assert.equal(incidents[0].kind, "shm-full", run.stdout());
-    assert.match(advice.cause, /more than 256Mi of shared memory/);
-    assert.match(await user.run("run", "fill.py", ...flags, advice.setting.value), /"outcome": ?"Success"/);
+    assert.match(await user.run("run", "job.sbatch", ...SMALL, "--resume"), /task 1 found 2/);
   });
-
-  it("names a kill for memory, whether it hits a child or the whole container", async () => {
-    const { user } = await network.consumer();
-    const run = user.start(
-      "run",
-      user.task("greedy", "dd if=/dev/zero of=/dev/null bs=500M count=1 || true"),
-      "--yes",
-      "--wait",
-      "--json",
-    );
-    assert.notEqual(await run.ended, 0);
-    assert.equal(JSON.parse(run.stdout()).incidents?.[0]?.kind, "memory-kill", run.stdout());
-  });
-});
+}

@@ -5,6 +5,7 @@ import { readdirSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { after, describe, it } from "node:test";
 import { connect } from "@dekuper/client/node";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { jsonHere, outputHere, runHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { killSupervisors } from "../kit/supervisors.ts";
@@ -12,6 +13,7 @@ import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light", providers: 2 });
 after(() => network[Symbol.asyncDispose]());
 

@@ -4,7 +4,6 @@
  */
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
@@ -12,25 +11,25 @@ import { findOffers, type RunDetails, startRun } from "@dekuper/client";
 import type { Address } from "viem";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { installS3, startS3 } from "../../packages/client/test/s3-server.ts";
-import { BUCKETS } from "../cases/own-internet.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { jsonHere, outputHere, runHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
-import { enterNewNetwork } from "../kit/own-network.ts";
 import { sharingFault } from "../kit/shared-fault.ts";
 import { Stranger, WITH_STRANGER } from "../kit/stranger.ts";
 import { HOLD, type TaskFields } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import type { User } from "../kit/user.ts";
 import { managedBy, type Shown } from "../managed/training.ts";
+import { BUCKET_ADDRESS, enterBucketNetwork } from "./bucket-network.ts";
 import { logOf } from "./sdk-user.ts";
 
-await enterNewNetwork(async () => installS3());
-execFileSync("ip", ["-batch", "-"], { input: `link set lo up\naddress add ${BUCKETS}/32 dev lo\n` });
-const s3 = await startS3(BUCKETS);
+await enterBucketNetwork(async () => installS3());
+const s3 = await startS3(BUCKET_ADDRESS);
 after(() => s3.close());
 await s3.request("/private", { method: "PUT" });
 await s3.request("/private/data/rows", { method: "PUT", body: Buffer.from("private rows\n") });
+reuseCommandProcesses();
 const network = await TestMarket.open({
   mode: "light",
   providers: 4,

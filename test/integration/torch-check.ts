@@ -1,16 +1,12 @@
-/** Real torch on real pods: the examples, and the check that it can use the GPUs. */
+/** The check that a real torch can use the GPUs, on a kept machine. */
 
 import assert from "node:assert/strict";
-import { after, describe, it } from "node:test";
-import { TestMarket } from "../kit/market.ts";
+import { it } from "node:test";
+import type { TestMarket } from "../kit/market.ts";
 import { anSdkUser, logOf } from "./sdk-user.ts";
-import { testTorchExamples } from "./training.ts";
 
-const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
-after(() => network[Symbol.asyncDispose]());
-
-describe("a task that names only its GPUs", { timeout: 1_200_000 }, () => {
-  it("ends with the cause if a torch for the CPU would train at their price, unless they are simulated", async () => {
+export function testTorchCheck(network: TestMarket): void {
+  it("a task ends with the cause if a torch for the CPU would train at the price of its GPUs, unless they are simulated", async () => {
     const { start } = await anSdkUser(network);
     const ended = async (command: string) => {
       const run = await start({ template: "pytorch", keep: "10m", command });
@@ -36,6 +32,4 @@ describe("a task that names only its GPUs", { timeout: 1_200_000 }, () => {
       assert.doesNotMatch(log, /computed|went on/);
     }
   });
-});
-
-testTorchExamples(network, network.provider(0));
+}

@@ -5,11 +5,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { reuseCommandProcesses } from "../kit/command-pool.ts";
 import { killWorker } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
 
+reuseCommandProcesses();
 const network = await TestMarket.open({ mode: "light" });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers as [LocalProvider, LocalProvider];

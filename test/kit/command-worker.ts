@@ -28,8 +28,10 @@ async function run({ args, cwd, env }: CommandLine): Promise<void> {
   process.channel?.ref();
 
   process.chdir("/");
-  for (const stream of [process.stdout, process.stderr])
-    stream.removeAllListeners("error").write(`${END_OF_OUTPUT}${process.exitCode ?? 0}`);
+  for (const stream of [process.stdout, process.stderr]) {
+    for (const event of ["error", "drain", "resize"]) stream.removeAllListeners(event);
+    stream.write(`${END_OF_OUTPUT}${process.exitCode ?? 0}`);
+  }
   process.exitCode = undefined;
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +25,12 @@ const (
 	// The daemon reports nothing before 60 quiet seconds, and only if no step is logged either.
 	mostQuietSeconds = 25
 )
+
+// These wait for most of the time, which costs little. All others compute, and run only for HEALTHY_BUSY_DURATION.
+var idlePrograms = []string{
+	"validation_on_a_gpu", "validation_on_one_rank", "validation_by_an_api", "slow_data_loader", "slow_download",
+	"slow_save", "server_after_training", "asynchronous_server", "a_breakpoint", "TensorBoard", "Dask",
+}
 
 var ownPrograms = []string{
 	"validation_on_a_gpu", "validation_by_an_api", "slow_data_loader", "one_native_computation", "slow_download",
@@ -62,13 +69,19 @@ func TestAHealthyProgramIsNeverQuiet(t *testing.T) {
 	for name, command := range publicPrograms {
 		programs[name] = command
 	}
+	busyDuration, err := time.ParseDuration(os.Getenv("HEALTHY_BUSY_DURATION"))
+	must(t, err)
 	for name, command := range programs {
 		t.Run(name, func(t *testing.T) {
+			duration := busyDuration
+			if slices.Contains(idlePrograms, name) {
+				duration = healthyDuration
+			}
 			p := startPod(t)
 			p.start(1, fmt.Sprintf("while %s; do :; done", command), fields{"env": env})
 			var quiet, idle int
 			events := json.NewDecoder(p.request("GET", "/events", nil).Body)
-			for end := time.Now().Add(healthyDuration); time.Now().Before(end); {
+			for end := time.Now().Add(duration); time.Now().Before(end); {
 				var state task.State
 				must(t, events.Decode(&state))
 				if state.Phase == task.Ended {

@@ -12,7 +12,7 @@ import (
 )
 
 // fakeTorchSource imitates the parts of PyTorch that package torchcheck uses.
-// test/integration/machine.slow.test.ts tests the real library.
+// test/integration/torch-check.ts tests the real library.
 const fakeTorchSource = `import os, types
 __version__ = "2.9.0"
 space = types.SimpleNamespace

@@ -30,7 +30,7 @@ def deadlock():
 timeout = os.environ.get("TIMEOUT")
 dist.init_process_group("gloo", timeout=timeout and datetime.timedelta(seconds=int(timeout)))
 others = dist.new_group()
-if os.environ["HANG"] == "logging":
+if os.environ["HANG"] == "logging" or "KEEPS_LOGGING" in os.environ:
     threading.Thread(target=log_forever, daemon=True).start()
 weights, first = torch.load(CHECKPOINT) if CHECKPOINT.exists() else (torch.ones(8), 1)
 if dist.get_rank() == 0:
