@@ -2,20 +2,15 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { uuidOf } from "./driver/cards.ts";
 import { useStandInDriver } from "./driver/stand-in.ts";
-import { testFailedInstall } from "./failed-install.ts";
-import { cardsIn, LIST_CARDS, testOwnCards, up, WORKSTATION } from "./own-cards.ts";
+import { cardsIn, LIST_CARDS, testCudaImage, testOwnCards, up, WORKSTATION } from "./own-cards.ts";
 
-await useStandInDriver();
+await useStandInDriver({ cards: WORKSTATION });
 
 it("a light market with namespaces, without root", async () => {
-  await useStandInDriver({ cards: WORKSTATION });
   await using market = await up();
   assert.equal(market.record.network.light, "namespaces");
   await testOwnCards(market, LIST_CARDS);
-});
-
-it("an install of torch that fails names its cause, costs nothing, and is tried again", async () => {
-  await testFailedInstall({});
+  await testCudaImage(market);
 });
 
 it("under WSL, a task gets the shared device, and its card in CUDA_VISIBLE_DEVICES", async () => {

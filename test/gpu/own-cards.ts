@@ -1,6 +1,7 @@
 /** What holds in every kind of local market on a workstation with a display card and two large ones. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { BUILDS, type TorchBuild } from "../../packages/kubernetes/src/cuda-torch/builds.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { Env } from "../kit/program.ts";
 import { HOLD } from "../kit/tasks.ts";
@@ -53,7 +54,9 @@ export async function up({
   return Object.assign(market, { said });
 }
 
-const TORCH_TASK = { template: "pytorch", resources: { memory: "2Gi", storage: "1Gi" } };
+export const NEWEST: TorchBuild = BUILDS[0] ?? assert.fail();
+
+export const TORCH_TASK = { template: "pytorch", resources: { memory: "2Gi", storage: "1Gi" } };
 
 const DESCRIBE_TORCH = `
 import importlib.metadata, torch, torchvision
@@ -64,45 +67,53 @@ print("CUDA", torch.version.cuda, torch._C._cuda_getArchFlags())
 print("metadata", *{one.version for one in importlib.metadata.distributions(name="torch")})
 `;
 
-/** `listCards` is a command that prints the UUIDs of a pod's real cards. */
-export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listCards: string): Promise<void> {
+type OwnMarket = Awaited<ReturnType<typeof up>>;
+
+/** `listCards` is a command that prints the UUIDs of a pod's real cards. A second provider, if there is one, simulates its GPUs. */
+export async function testOwnCards(market: OwnMarket, listCards: string): Promise<void> {
   const { user } = market;
   const script = `${listCards} || true; echo listed`;
+  const hasSimulated = market.record.providers.length > 1;
 
-  await it("offers the large cards, names the one that it leaves out, and keeps simulated H100s", () => {
+  await it("offers the large cards, and names the one that it leaves out", () => {
     assert.match(market.said, /not offering GPU 0 \(NVIDIA T400\)/);
     assert.match(market.said, /provider1: \w+ ready with 2x NVIDIA-GeForce-RTX-4090 (?!\(sim)/);
-    assert.match(market.said, /provider2: \w+ ready with 8x NVIDIA-H100-80GB-HBM3 \(simulated\)/);
+    if (hasSimulated)
+      assert.match(market.said, /provider2: \w+ ready with 8x NVIDIA-H100-80GB-HBM3 \(simulated\)/);
   });
 
-  await it("gives a real card to `--gpu 1` right after the start", async () => {
-    const log = await user.run("run", user.task("first", script), "--gpu", "1");
-    assert.equal(cardsIn(log).length, 1, log);
-  });
-
-  await it("gives two tasks a large card each, and a third no simulated one", async () => {
+  await it("gives two tasks a large card each right after the start, and a third no simulated one", async () => {
     const start = () => market.start({ script: `${script}; ${HOLD}`, resources: { gpu: 1 } });
     const runs = [await start(), await start()];
     for (const run of runs) await market.untilLogged(run, "listed");
-    const third = user.start("run", user.task("third", "echo ran", { gpu: 1 }), "--yes");
-    await third.ended;
+    if (hasSimulated) {
+      const third = user.start("run", user.task("third", "echo ran"), "--gpu", "1", "--yes");
+      assert.match(await third.said(1), /provider2 needs real GPUs/);
+    }
     for (const run of runs) await market.release(run);
-    assert.match(await third.said(1), /provider2 needs real GPUs/);
     const seen = await Promise.all(runs.map(async (run) => cardsIn((await market.result(run)).log)));
     assert.deepEqual(seen.sort(), [[uuidOf(1)], [uuidOf(2)]]);
   });
 
   await it("shows no real card to a task without GPUs, or with simulated ones", async () => {
-    for (const task of [{ at: [market.provider(0)] }, { resources: { gpu: "H100" } }]) {
+    for (const task of [
+      { at: [market.provider(0)] },
+      ...(hasSimulated ? [{ resources: { gpu: "H100" } }] : []),
+    ]) {
       const { log } = await market.result(await market.start({ script, ...task }));
       assert.match(log, /listed/);
       assert.deepEqual(cardsIn(log), []);
     }
   });
+}
+
+/** The torch image's CUDA variant, which Kubernetes and a light market each make in their own way. */
+export async function testCudaImage(market: OwnMarket): Promise<void> {
+  const { user } = market;
 
   await it("runs a GPU task on a CUDA torch, which pip and uv accept as installed", async () => {
     user.write({ "describe.py": DESCRIBE_TORCH });
-    const install = "install --no-index --break-system-packages torch==2.13.0 torchvision==0.28.0";
+    const install = `install --no-index --break-system-packages torch==${NEWEST.torch} torchvision==${NEWEST.torchvision}`;
     const command = `torchrun --standalone describe.py && touch /output/done && python3 -m pip ${install} && uv pip ${install} --system`;
     const log = await user.run(
       "run",
@@ -111,8 +122,8 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
       "--to",
       "cuda",
     );
-    assert.match(log, /CUDA 13\.0 sm_75 .*sm_86 .*sm_120/);
-    assert.match(log, /metadata 2\.13\.0$/m);
+    assert.match(log, new RegExp(`CUDA ${NEWEST.cuda} sm_75 .*sm_86 .*sm_120`));
+    assert.match(log, new RegExp(`metadata ${NEWEST.torch}$`, "m"));
     await user.run("verify", "cuda");
   });
 

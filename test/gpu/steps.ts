@@ -167,7 +167,7 @@ export async function pullImage(clusterDir: string, image: string, signal: Abort
 }
 
 /** Starts the daemon again with its self-test, and waits until it sells GPUs. */
-async function passSelfTest(
+export async function passSelfTest(
   state: NetworkState,
   provider: LocalProvider,
   signal: AbortSignal,

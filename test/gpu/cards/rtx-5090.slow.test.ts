@@ -1,23 +1,23 @@
-import assert from "node:assert/strict";
 import { it } from "node:test";
-import { RTX_5090 } from "../driver/cards.ts";
+import { H100, RTX_5090, T4 } from "../driver/cards.ts";
 import { useStandInDriver } from "../driver/stand-in.ts";
 import { up } from "../own-cards.ts";
-import { writeShortTune } from "../programs/list.ts";
-import { addRuntime, RUNTIME_FLAGS } from "../runtime/build.ts";
-import { INDEX_HOSTS, ONCE_PER_IMAGE, testPrograms } from "./on-card.ts";
+import { addRuntime } from "../runtime/build.ts";
+import { asOn, INDEX_HOSTS, testPrograms } from "./on-card.ts";
 
 await useStandInDriver({ cards: [RTX_5090, RTX_5090] });
 
-it("an RTX 5090 in a local market on Kubernetes", async () => {
-  await using market = await up({ isRoot: true, providers: 1, hosts: [...INDEX_HOSTS, "huggingface.co"] });
-  const { user } = market;
-  await addRuntime(user.project, RTX_5090);
-  await testPrograms(user, { omit: ONCE_PER_IMAGE });
-
-  await it("`dekuper tune` with a pretrained model", async () => {
-    assert.match(await user.run(...writeShortTune(user.project), ...RUNTIME_FLAGS), /on 1x GPU/);
-    const { before, after } = JSON.parse(user.read("tuned/output/report.json")).scores;
-    assert.ok(after.loss < before.loss, JSON.stringify({ before, after }));
+it("an RTX 5090 in a light market, whichever compiler the machine has", async () => {
+  await using market = await up({ providers: 1, hosts: INDEX_HOSTS });
+  await addRuntime(market.user.project, RTX_5090);
+  await testPrograms(market.user, {
+    // Compiling for the CPU is slow, and the same on every card.
+    only: /^(?!compile-cpu)/,
+    variants: [
+      // The oldest card of this torch has no bfloat16, no FlashAttention, and the least shared memory.
+      asOn("t4", T4, /^(compile-cuda|llama-newest|(qwen3|qwen3-4bit|modernbert|resnet)\/tune)$/),
+      // Hopper has kernels of its own, and takes its attention from cuDNN.
+      asOn("h100", H100, /^(compile-cuda|llama-newest|trl|(qwen3|qwen3-4bit|modernbert)\/tune)$/),
+    ],
   });
 });

@@ -19,6 +19,13 @@ static void find_cards(void) {
   if (first) return;
   for (const Card *card = installed; card < installed + INSTALLED; card++)
     if (is_selected(card) && count++ == 0) first = card;
+  // This lets one pod try the code for several cards.
+  const char *capability = getenv("STAND_IN_CAPABILITY");
+  if (!first || !capability) return;
+  static Card other;
+  other = *first;
+  other.capability = atoi(capability);
+  first = &other;
 }
 
 static char *setting(const char *name) {

@@ -22,9 +22,10 @@ import {
 import { folder, jsonl, times } from "../../../packages/tune/test/dataset/checked.ts";
 import { root } from "../../lib/run-suite.ts";
 
-/** What run.py runs: `script` in the folder `name`, with a tiny model of `architecture` at the path `model`. */
+/** What run.py runs: `script` in a copy of `folder`, with a tiny model of `architecture` at the path `model`. */
 interface Program {
   readonly name: string;
+  readonly folder: string;
   readonly script: string;
   readonly usesTorchrun?: boolean;
   /** Older cards skip it. */
@@ -43,13 +44,19 @@ export interface ListTask {
   readonly programs: readonly string[];
 }
 
+/** Runs the programs whose names match `only` once more, with other variables, as `name/PROGRAM`. */
+export interface Variant {
+  readonly name: string;
+  readonly only: RegExp;
+  readonly env: Readonly<Record<string, string>>;
+}
+
 export interface ListOptions {
   /** The hosts of the package index. */
   readonly network?: readonly string[] | undefined;
-  /** Instead of an index: the project's folder that has a folder of wheels for each task. */
-  readonly wheels?: string | undefined;
-  /** Leaves out the programs whose names match. */
-  readonly omit?: RegExp | undefined;
+  /** Selects programs by name. Default: all. */
+  readonly only?: RegExp;
+  readonly variants?: readonly Variant[];
 }
 
 const ARCHITECTURES: Readonly<Record<string, string>> = {
@@ -69,7 +76,7 @@ const read = (path: string): string => readFileSync(join(root, path), "utf8");
 const own = (name: string): string => read(`test/gpu/programs/${name}`);
 
 /** The requirements of each task. The recipes and the examples pin the newest Transformers. */
-export const REQUIREMENTS = {
+const REQUIREMENTS = {
   newest: ["recipes/requirements.txt", "recipes/requirements-4bit.txt", "../../examples/rl/requirements.txt"]
     .map((path) => read(join("packages/python", path)))
     .join(""),
@@ -143,6 +150,7 @@ async function writeRecipe(
     const usesTorchrun = launcher === "torchrun";
     return {
       name: `${stem}/${step}`,
+      folder: `${stem}/${step}`,
       script,
       usesTorchrun,
       architecture,
@@ -182,14 +190,26 @@ async function writeRecipe(
   ];
 }
 
-/** Writes the list into a project's folder, as two tasks for one GPU each. */
+const select = (chains: readonly Chain[], names: RegExp): Chain[] =>
+  chains.map((chain) => chain.filter(({ name }) => names.test(name))).filter((chain) => chain.length > 0);
+
+const vary = (chains: readonly Chain[], { name, only, env }: Variant): Chain[] =>
+  select(chains, only).map((chain) =>
+    chain.map((program) => ({
+      ...program,
+      name: `${name}/${program.name}`,
+      env: { ...program.env, ...env },
+    })),
+  );
+
+/** Writes the list into a project's folder, as up to two tasks for one GPU each. */
 export async function writePrograms(
   project: string,
-  { network, wheels, omit }: ListOptions,
+  { network, only = /./, variants = [] }: ListOptions,
 ): Promise<ListTask[]> {
   const script = (name: string, files: Record<string, string>, more: Partial<Program> = {}): Chain => {
     writeFiles(join(project, name), files);
-    return [{ name, script: Object.keys(files)[0] ?? "", ...more }];
+    return [{ name, folder: name, script: Object.keys(files)[0] ?? "", ...more }];
   };
   const example = (name: string, ...files: string[]) =>
     Object.fromEntries(files.map((file) => [file, read(`examples/${name}/${file}`)]));
@@ -216,6 +236,7 @@ export async function writePrograms(
         ...{ architecture: "gpt2", model: "distilbert/distilgpt2" },
         env: { STEPS: "2" },
       }),
+      script("ddp", example("train-ddp", "train.py"), { usesTorchrun: true, env: { STEPS: "10" } }),
       llama("llama-newest"),
     ],
     older: [
@@ -228,21 +249,21 @@ export async function writePrograms(
   };
 
   writeFiles(project, { "run.py": own("run.py"), "tiny_models.py": own("tiny_models.py") });
-  return (["newest", "older"] as const).map((name) => {
-    const plan = chains[name].filter(([first]) => !omit?.test(first?.name ?? ""));
-    const programs = plan.flat().map((program) => program.name);
+  return (["newest", "older"] as const).flatMap((name) => {
+    const plan = [select(chains[name], only), ...variants.map((one) => vary(chains[name], one))].flat();
+    const programs = plan.flat();
+    if (programs.length === 0) return [];
     const task = {
       name,
       template: "pytorch",
-      setup: `dekuper-install -r ${name}.txt${wheels ? " --no-index" : ""}\n. dekuper-activate`,
+      setup: `dekuper-install -r ${name}.txt\n. dekuper-activate`,
       command: `python3 run.py ${name}.json`,
       inputs: [
         "run.py",
         "tiny_models.py",
         `${name}.json`,
         `${name}.txt`,
-        ...programs,
-        ...(wheels ? [`${wheels}/${name}`] : []),
+        ...new Set(programs.map(({ folder }) => folder)),
       ],
       env: SHARED_VARIABLES,
       network,
@@ -250,10 +271,10 @@ export async function writePrograms(
     };
     writeFiles(project, {
       [`${name}.json`]: JSON.stringify(plan),
-      [`${name}.txt`]: `${wheels ? `--no-index\n--find-links ${wheels}/${name}\n` : ""}${REQUIREMENTS[name]}`,
+      [`${name}.txt`]: REQUIREMENTS[name],
       [`${name}.yaml`]: JSON.stringify(task), // JSON is YAML.
     });
-    return { file: `${name}.yaml`, programs };
+    return { file: `${name}.yaml`, programs: programs.map((program) => program.name) };
   });
 }
 

@@ -83,7 +83,7 @@ def run_chain(chain: list[dict[str, Any]]) -> None:
         output = Path(scratch, "output")
         output.mkdir()
         for program in chain:
-            folder, start = shutil.copytree(program["name"], Path(scratch, program["name"])), time.monotonic()
+            folder, start = shutil.copytree(program["folder"], Path(scratch, program["name"])), time.monotonic()
             process = Fork(target=run_program, args=(program, folder, output))
             process.start()
             process.join()

@@ -6,7 +6,7 @@ import { globSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runCommand } from "../../../packages/kubernetes/src/machine/command.ts";
 import { writeFiles } from "../../../packages/protocol/test/scratch.ts";
-import { wheelsFor } from "../downloads.ts";
+import { lightImageFor } from "../downloads.ts";
 import type { StandInCard } from "../driver/cards.ts";
 
 const FOLDER = "stand-in";
@@ -16,7 +16,8 @@ export const RUNTIME_FLAGS: readonly string[] = ["--input", FOLDER, "--setup", `
 
 /** Adds the runtime to a project. The stand-in driver must be installed. */
 export async function addRuntime(project: string, card: StandInCard): Promise<void> {
-  const [folder, wheels] = [join(project, FOLDER), await wheelsFor(card)];
+  const folder = join(project, FOLDER);
+  const [wheels = ""] = globSync(join(await lightImageFor(card), "lib/python3.??/site-packages"));
   mkdirSync(folder);
   writeFiles(folder, {
     activate: `export LD_PRELOAD="$PWD/${FOLDER}/runtime.so" PYTHONPATH="$PWD/${FOLDER}:$PYTHONPATH"\n`,

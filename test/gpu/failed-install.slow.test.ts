@@ -4,16 +4,18 @@ import { globSync, mkdirSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { it } from "node:test";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { runCommand } from "../../packages/kubernetes/src/machine/command.ts";
 import { RTX_4090 } from "./driver/cards.ts";
 import { useStandInDriver } from "./driver/stand-in.ts";
-import { type Up, up } from "./own-cards.ts";
+import { up } from "./own-cards.ts";
 
-/** On the stand-in driver, lets the first two GPU tasks meet an empty cache and a package index that has nothing. */
-export async function testFailedInstall(options: Up): Promise<void> {
-  await useStandInDriver({ cards: [RTX_4090] });
+await useStandInDriver({ cards: [RTX_4090] });
+
+it("an install of torch that fails names its cause, costs nothing, and is tried again", async () => {
   await using cleanUp = new AsyncDisposableStack();
+  // The tasks meet an empty cache, and a package index that has nothing.
   const cache = join(defaultCacheDir(), "cuda-torch");
   mkdirSync(cache, { recursive: true });
   await runCommand("mount", ["-t", "tmpfs", "-o", "size=20g", "tmpfs", cache]);
@@ -23,7 +25,7 @@ export async function testFailedInstall(options: Up): Promise<void> {
   const index = createServer((_, response) => mayAnswer.promise.then(() => response.writeHead(404).end()));
   await once(cleanUp.use(index).listen(0, "127.0.0.1"), "listening");
   const env = { UV_DEFAULT_INDEX: `http://127.0.0.1:${(index.address() as AddressInfo).port}` };
-  const { user } = cleanUp.use(await up({ ...options, env, providers: 1 }));
+  const { user } = cleanUp.use(await up({ env, providers: 1 }));
 
   const balance = await user.json("account");
   for (const name of ["first", "second"]) {
@@ -40,4 +42,4 @@ export async function testFailedInstall(options: Up): Promise<void> {
   }
   assert.deepEqual(await user.json("account"), balance);
   assert.deepEqual(globSync("*/wheels-*", { cwd: cache }), []);
-}
+});
