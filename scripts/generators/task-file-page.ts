@@ -61,7 +61,7 @@ This is a heuristic, so check the plan. Values under 6 characters are not masked
 const ROLES = `## Roles
 
 \`\`\`yaml
-image: python:3.13
+image: python:3.15
 budget: 200
 resources: { duration: 12h }
 roles:
@@ -130,7 +130,7 @@ export const taskFilePage: GeneratedFile = {
 A task file is YAML. It needs only a command, an image and a time limit:
 
 \`\`\`yaml
-image: python:3.13
+image: python:3.15
 command: python3 train.py --epochs 3
 inputs: [train.py, data]
 resources: { gpu: H100 or A100 80GB, memory: 64GB, duration: 6h }

@@ -422,7 +422,7 @@ export function imageNameOf(file: TaskFile): string {
   throw invalidFieldError(
     "image",
     "nothing",
-    "an image such as python:3.13, or template: pytorch, which brings its own",
+    "an image such as python:3.15, or template: pytorch, which brings its own",
   );
 }
 

@@ -45,7 +45,7 @@ type KeyPath = readonly PropertyKey[];
 /** Fields whose values stay exactly as written, so that `3.10` does not become a number. */
 const VERBATIM_FIELDS = ["name", "image", "command", "env", "setup", "only", "never", "region"];
 const GPU_FIELD_PATH = ["resources", "gpu"];
-const EXPECTED_TASK_TEXT = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
+const EXPECTED_TASK_TEXT = "a task, such as { image: python:3.15, command: python3 train.py, duration: 6h }";
 /** Maximum rounds of type coercion. One value may need several: `inputs: a` first becomes a list, and then a list of inputs. */
 const MAX_COERCION_ROUNDS = 4;
 /** Maximum number of problems to describe. An error shows the first few of them. */

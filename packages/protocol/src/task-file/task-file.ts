@@ -101,9 +101,9 @@ const fieldsSchema = z.strictObject({
     .describe("Name of the run, in lower-case letters, digits and -. Default: the name of the file."),
   template: z.enum(templateNames).optional().describe("A predefined environment. Default: container."),
   image: z
-    .string("expected an image such as python:3.13")
+    .string("expected an image such as python:3.15")
     .optional()
-    .meta({ examples: ["python:3.13", "ghcr.io/org/app:v1"] })
+    .meta({ examples: ["python:3.15", "ghcr.io/org/app:v1"] })
     .describe("Any image for linux/amd64, or a name that the network knows."),
   command: z
     .union(
