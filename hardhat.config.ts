@@ -1,5 +1,10 @@
 import { createRequire } from "node:module";
-import hardhatToolboxMochaEthers from "@nomicfoundation/hardhat-toolbox-mocha-ethers";
+import ethers from "@nomicfoundation/hardhat-ethers";
+import chaiMatchers from "@nomicfoundation/hardhat-ethers-chai-matchers";
+import ignition from "@nomicfoundation/hardhat-ignition-ethers";
+import mocha from "@nomicfoundation/hardhat-mocha";
+import networkHelpers from "@nomicfoundation/hardhat-network-helpers";
+import typechain from "@nomicfoundation/hardhat-typechain";
 import { configVariable, defineConfig } from "hardhat/config";
 
 /** One compiler setting for tests, local networks and production: the tested code is the deployed code. */
@@ -22,7 +27,7 @@ const invariant = {
 };
 
 export default defineConfig({
-  plugins: [hardhatToolboxMochaEthers],
+  plugins: [ethers, chaiMatchers, ignition, mocha, networkHelpers, typechain],
   solidity: {
     profiles: { default: compiler, production: compiler },
     // A deployment does not wait for the Solidity tests to compile.

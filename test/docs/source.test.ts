@@ -14,7 +14,7 @@ interface Manifest {
 
 /** Packages that our files do not import: programs, types, and imports of generated files and other packages. */
 const UNNAMED =
-  /^(@types\/.*|@biomejs\/biome|@foundry-rs\/.*|@nomicfoundation\/hardhat-ethers|@libp2p\/webrtc|dependency-cruiser|mocha|node-datachannel|react-dom|solhint|typescript)$/;
+  /^(@types\/.*|@biomejs\/biome|@foundry-rs\/.*|@libp2p\/webrtc|dependency-cruiser|mocha|node-datachannel|react-dom|solhint|typescript)$/;
 
 const workspaces = new Map(
   [...files]

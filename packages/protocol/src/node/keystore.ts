@@ -133,10 +133,7 @@ function tryDecrypt(keystore: Ox.Keystore, derived: Ox.Key): Uint8Array | undefi
   }
 }
 
-/**
- * Derives the key with OpenSSL, off the main thread. In `ox`, `toKey` blocks, and `toKeyAsync` ignores the file's `r` and
- * `p`.
- */
+/** Derives the key with OpenSSL, off the main thread. The scrypt of `ox` is JavaScript, and runs on it. */
 async function deriveKey(password: string, { kdf, kdfparams }: KeyDerivation): Promise<Ox.Key> {
   const salt = Buffer.from(kdfparams.salt, "hex");
   if (kdf === "pbkdf2") return bytesToHex(await nativePbkdf2(password, salt, kdfparams.c, 32, "sha256"));
