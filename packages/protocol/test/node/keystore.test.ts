@@ -17,7 +17,7 @@ import { scratchFolder } from "../scratch.ts";
 
 const key = new Secret(`0x${"7a".repeat(32)}`);
 const password = new Secret("correct horse");
-const CHEAP = { n: 64, r: 8, p: 1 };
+const CHEAP = { n: 1024, r: 8, p: 1 };
 const WRONG_PASSWORD = { code: "KEYSTORE_INVALID", message: "The password does not open the keystore." };
 
 /** Files of other writers, all with the same key. */
@@ -43,7 +43,7 @@ describe("keystore", () => {
   it("opens a file with pbkdf2, and hex digits in capitals", async () => {
     const file = Ox.encrypt(
       key.reveal() as Hex,
-      ...Ox.pbkdf2({ password: password.reveal(), iterations: 10 }),
+      ...Ox.pbkdf2({ password: password.reveal(), iterations: 1000 }),
     );
     const { ciphertext, mac } = file.crypto;
     const crypto = { ...file.crypto, ciphertext: ciphertext.toUpperCase(), mac: mac.toUpperCase() };
