@@ -5,18 +5,26 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
-import { clusterLayout, defaultCacheDir, prepareCluster, stopCluster } from "@dekuper/kubernetes";
+import { pathToFileURL } from "node:url";
+import {
+  clusterLayout,
+  defaultCacheDir,
+  prepareCluster,
+  SUPPORTED_DISTRIBUTION,
+  stopCluster,
+} from "@dekuper/kubernetes";
 import { type Network, type NodeOffer, shellQuote } from "@dekuper/protocol";
 import { lockHolder } from "@dekuper/protocol/host";
 import { workstationFiles } from "../../cli/src/commands/node/workstation.ts";
 import { newCertificate } from "../../lab/src/founder/certificate.ts";
 import { publishNetwork, withImages } from "../../lab/src/founder/publish.ts";
 import { contentPath } from "../../lab/src/images/image-folder.ts";
-import { registryOf } from "../../lab/src/workstation/cluster.ts";
+import { registryOf, workingCluster } from "../../lab/src/workstation/cluster.ts";
 import { serviceLockOf, serviceOf } from "../../lab/src/workstation/unit.ts";
-import { type NodeStatus, readHoldings } from "../../oracle/src/index.ts";
+import { loadConfig, type NodeStatus, readHoldings, statusUrlOf } from "../../oracle/src/index.ts";
 import { ctrOf } from "../../packages/kubernetes/src/images/ctr.ts";
 import { digestOf } from "../../packages/kubernetes/src/images/oci-archive.ts";
+import { pinnedVersion } from "../../packages/kubernetes/test/build/pinned-version.ts";
 import { serveNames } from "../../packages/kubernetes/test/internet/dns.ts";
 import { bundleCommand } from "../../packages/provision/src/checkout.ts";
 import { ensureGeth } from "../../packages/provision/src/geth.ts";
@@ -29,10 +37,23 @@ import { calling } from "./calling.ts";
 import { Lan, type Machine, ROUTER } from "./lan.ts";
 
 const install = () => installRelease(newestRelease, { isLab: true });
-const prepare = () => prepareCluster({ cacheDir: defaultCacheDir(), images: ["busybox"] });
+const prepare = () =>
+  prepareCluster({ cacheDir: defaultCacheDir(), distribution: SUPPORTED_DISTRIBUTION, images: ["busybox"] });
+
+/** The release builds its own geth and installs its own Kubernetes, which the LAN could not download. */
+async function prepareRelease(): Promise<void> {
+  const folder = await install();
+  const load = (path: string) => import(pathToFileURL(join(folder, path)).href);
+  await buildPodPrograms(folder);
+  await (await load("packages/provision/src/geth.ts")).ensureGeth();
+  await (await load("packages/kubernetes/src/index.ts")).prepareCluster({
+    cacheDir: defaultCacheDir(),
+    images: ["busybox"],
+  });
+}
 
 await enterNewNetwork(async () => {
-  await Promise.all([bundleCommand(undefined), install().then(buildPodPrograms), prepare(), ensureGeth()]);
+  await Promise.all([bundleCommand(undefined), prepareRelease(), prepare(), ensureGeth()]);
 });
 
 it(`a lab of release ${newestRelease.version} with two workstations`, { timeout: 1_800_000 }, async (t) => {
@@ -101,6 +122,15 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
     member.run(`${released} market join ${memberInvitation}`),
   ]);
 
+  await founder.run(
+    "umask 022; mkdir -p ~/disk/data; mount --bind ~/disk /mnt; echo shared > /mnt/data/note",
+  );
+  const volumes = { data: "/data" };
+  await Promise.all([
+    founder.run(`${released} node share /mnt/data`),
+    member.run(`${released} ${task("first", "echo stored > /data/note", { volumes })}`),
+  ]);
+
   const answerOf = <Answer>(machine: Machine, line: string): Promise<Answer> => machine.start(line).json();
   const { offer } = await answerOf<{ offer: NodeOffer }>(founder, `${released} node status`);
   const resources = { memory: `${Math.floor(0.6 * (offer.machines[0]?.memoryMiB ?? 0))}Mi` };
@@ -141,33 +171,65 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   const members = await membersOf(released);
   const { free } = await answerOf<{ free: string }>(member, `${released} account show`);
   const before = published();
+  const resultsNow = (): string[] => readHoldings(files.state).results.map(({ taskId }) => taskId);
+  const results = resultsNow();
+  const layout = clusterLayout(files.cluster);
+  const binDir = (): string => workingCluster(files)?.binDir ?? assert.fail();
+  const ctr = (args: readonly string[]) => ctrOf(binDir(), layout.containerdSocket)(args);
+  // No registry has this name, so only the kept store can bring it through the upgrade.
+  await ctr(["images", "tag", former, "example.org/kept:1"]);
 
   await step("sells nothing on its owner's cluster while the founder has the old agent", async () => {
     assert.match(await server.run(`${current} node join`, 1), /agent image does not speak.*the founder/);
   });
 
   await founder.json(`${create} --host gpu1.example.org`);
+
+  await step("moves to the newest Kubernetes by itself when its service meets the old cluster", async () => {
+    const old = workingCluster(files) ?? assert.fail();
+    assert.notEqual(old.binDir, (await prepare()).binDir);
+    process.kill(lockHolder(serviceLockOf(files))?.pid ?? assert.fail(), "SIGKILL");
+    await until("the end of the old service", () => !lockHolder(serviceLockOf(files)));
+    const service = founder.start("DEKUPER_KUBERNETES=conda exec dekuper node serve");
+    const context = (): string => service.tail();
+    const isNew = (): boolean => (workingCluster(files)?.binDir ?? old.binDir) !== old.binDir;
+    await until("the new cluster", isNew, { intervalMs: 500, timeoutMs: 300_000, context });
+    assert.match(service.stderr(), /Restarting, because another version of Kubernetes/);
+    const kubectl = `${binDir()}/kubectl --kubeconfig ${layout.kubeconfig}`;
+    const { status } = await answerOf<{ status: object }>(founder, `${kubectl} get node workstation -o json`);
+    assert.partialDeepStrictEqual(status, {
+      nodeInfo: {
+        kubeletVersion: pinnedVersion("control-plane", "k8s.io/kubernetes"),
+        containerRuntimeVersion: `containerd://${pinnedVersion("containerd", "github.com/containerd/containerd/v2").slice(1)}`,
+      },
+    });
+  });
+
   await founder.run(`${current} node join`);
 
-  await step("keeps its chain, members, balances and queue", async () => {
+  await step("keeps its chain, members, balances, queue, results and images", async () => {
     assert.deepEqual(published().deployment, before.deployment);
     assert.partialDeepStrictEqual(members, [{ name: "ada", status: "active" }]);
     assert.deepEqual(await membersOf(current), members);
     assert.equal((await member.json("account show")).free, free);
     assert.partialDeepStrictEqual(ticketsNow(), tickets);
+    assert.notEqual(results.length, 0);
+    assert.deepEqual(resultsNow(), results);
+    assert.match(await ctr(["images", "list", "--quiet"]), /^example\.org\/kept:1$/m);
   });
 
   await founder.run("dekuper node resume");
 
   await step("takes the founder's new agent by itself on its owner's cluster", async () => {
     assert.notEqual(published().images.agent, before.images.agent);
+    const statusUrl = statusUrlOf(loadConfig(workstationFiles(server.env).config, {}));
     let problems: NodeStatus["problems"] | undefined;
     const hasPassed = async (): Promise<boolean | undefined> => {
-      problems = (await server.json("node status")).daemon?.problems;
+      problems = JSON.parse(await server.run(`curl -s --noproxy '*' ${statusUrl} || echo {}`)).problems;
       return problems?.every(({ reason }) => reason === "draining");
     };
     const context = (): string => JSON.stringify(problems);
-    await until("a passed self-test", hasPassed, { intervalMs: 5_000, timeoutMs: 180_000, context });
+    await until("a passed self-test", hasPassed, { intervalMs: 1_000, timeoutMs: 180_000, context });
   });
   await server.json(`--yes node retire ${(await server.json("node status")).address}`);
   await server.run("dekuper node leave --yes");
@@ -184,7 +246,11 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   });
 
   const service = lockHolder(serviceLockOf(files))?.pid ?? assert.fail();
-  const ctr = ctrOf((await prepare()).binDir, clusterLayout(files.cluster).containerdSocket);
+
+  await step("gives a new run the volume and the shared folder from before", async () => {
+    const reading = task("reader", "echo found $(cat /data/note /mnt/data/note)", { volumes });
+    assert.match(await member.run(`dekuper ${reading}`), /found stored shared/);
+  });
 
   await step("pulls a renewed image by itself, and the former one when a task needs it", async () => {
     const busybox = former.replace(digestOf(former), rebuildBusybox("renewed"));
@@ -253,23 +319,22 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
     assert.match(servers[0].stdout(), /manifests\/sha256:\w+ by containerd/);
   });
 
-  await step("lets a task use a registry without TLS on another machine", async () => {
-    const there = task("there", "echo $((6 * 7)) there", { image: "gpu2.example.org:5000/app:1" });
-    assert.match(await member.run(`dekuper ${there}`), /42 there/);
-    assert.match(servers[1].stdout(), /manifests\/sha256:\w+ by containerd/);
-  });
-
-  await step("closes a host and a registry again", async () => {
-    await founder.json("market allow --remove gpu1.example.org:5001");
-    const left = await founder.json("market allow --remove --registry gpu2.example.org:5000");
-    assert.deepEqual(
-      [left.privateHosts, left.registries],
-      [["gpu2.example.org:5001"], ["https://gpu1.example.org:5000"]],
-    );
-    await untilFollowed();
-    const said = await member.run(`dekuper ${task("again", asking, { network })}`);
-    assert.deepEqual(said.match(/\S+(?= is port)/g), ["gpu2.example.org:5001"]);
-  });
+  await step(
+    "closes a host and a registry again, and still uses another machine's, without TLS",
+    async () => {
+      await founder.json("market allow --remove gpu1.example.org:5001");
+      const left = await founder.json("market allow --remove --registry gpu1.example.org:5000");
+      assert.deepEqual(
+        [left.privateHosts, left.registries],
+        [["gpu2.example.org:5001"], ["http://gpu2.example.org:5000"]],
+      );
+      await untilFollowed();
+      const there = task("there", asking, { image: "gpu2.example.org:5000/app:1", network });
+      const said = await member.run(`dekuper ${there}`);
+      assert.deepEqual(said.match(/\S+(?= is port)/g), ["gpu2.example.org:5001"]);
+      assert.match(servers[1].stdout(), /manifests\/sha256:\w+ by containerd/);
+    },
+  );
 
   await step(
     "moves to another name, port and certificate while a run and its supervisor continue",

@@ -15,7 +15,7 @@ import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
 import { stopNetwork } from "./down.ts";
 import { withLightFallback } from "./fallback.ts";
-import { type ModeFlags, modeOf, requireMode } from "./mode.ts";
+import { distributionOf, type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
 import { restartEndedParts } from "./restart.ts";
 import { NetworkState, type SharedFolder } from "./state.ts";
@@ -217,6 +217,7 @@ async function planOf(
     state: new NetworkState(options.state ?? stateFolder(env)),
     progress,
     mode: modeOf(options, progress.detail),
+    distribution: distributionOf(options),
     providers: Number(options.providers),
     images: withTorch ? ["busybox", "torch", "dekuper"] : ["busybox", "dekuper"],
     rpcUrl,

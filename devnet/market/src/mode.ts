@@ -1,4 +1,5 @@
 /** Which kind of local market a command starts, and the line that says so. */
+import { type Distribution, SUPPORTED_DISTRIBUTION } from "@dekuper/kubernetes";
 import type { Isolation } from "@dekuper/light-cluster";
 import { DekuperError } from "@dekuper/protocol";
 import { chooseMode, kubernetesBlockers } from "../../../packages/machine/check.mjs";
@@ -36,6 +37,11 @@ export function modeOf(flags: ModeFlags, tell: (line: string) => void = () => un
   const remedy = blockers.join() === "root" ? ": start it with sudo" : "";
   if (blockers.length > 0) tell(`Kubernetes would need ${blockers.join(", ")}${remedy}`);
   return mode;
+}
+
+/** Returns the Kubernetes that the flags force. Whoever reaches a chain that the user brings can order from the market. */
+export function distributionOf({ rpcUrl }: ModeFlags): Distribution | undefined {
+  return rpcUrl === undefined ? undefined : SUPPORTED_DISTRIBUTION;
 }
 
 /** Throws if a flag asks for another mode than the running market has. */

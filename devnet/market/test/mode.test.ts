@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { preferredIsolation } from "@dekuper/light-cluster";
-import { modeOf, requireMode } from "../src/mode.ts";
+import { distributionOf, modeOf, requireMode } from "../src/mode.ts";
 
 it("a flag forces the mode, and an existing cluster needs no root", () => {
   assert.equal(modeOf({ light: true }), "light");
@@ -16,6 +16,11 @@ it("contradictory settings are refused with their names", () => {
 
 it("a light market refuses a chain that others can reach", () => {
   assert.throws(() => modeOf({ light: true, rpcUrl: "http://127.0.0.1:1" }), /a chain of its own/);
+});
+
+it("a market on a chain that others can reach runs the supported Kubernetes", () => {
+  assert.equal(distributionOf({ rpcUrl: "http://127.0.0.1:1" }), "source");
+  assert.equal(distributionOf({ kubernetes: true }), undefined);
 });
 
 it("a running market is shown only if it has the mode that was asked for", () => {

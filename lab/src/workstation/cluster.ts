@@ -2,17 +2,20 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import {
   buildAgent,
   clusterLayout,
   defaultCacheDir,
+  ensureBinaries,
   offerRealGpus,
   type PrepareOptions,
   type Progress,
   prepareCluster,
   readSharedFolders,
   type SharedFolder,
+  SUPPORTED_DISTRIBUTION,
   startCluster,
   stopCluster,
 } from "@dekuper/kubernetes";
@@ -30,6 +33,8 @@ import {
 import type { Programs } from "./config.ts";
 import type { WorkstationRecord } from "./record.ts";
 import { UNIT_FILE_NAME } from "./systemd.ts";
+
+const BUILD_RETRY_MS = 3_600_000;
 
 export interface Workstation {
   readonly files: WorkstationFiles;
@@ -71,6 +76,7 @@ export function registryOf({ lab, images }: Network): ImageRegistry {
 const contentsOf = (network: Network, task: Task): PrepareOptions => ({
   ...task,
   cacheDir: defaultCacheDir(),
+  distribution: SUPPORTED_DISTRIBUTION,
   images: [],
   registry: registryOf(network),
 });
@@ -79,6 +85,27 @@ const contentsOf = (network: Network, task: Task): PrepareOptions => ({
 export async function installPrograms({ record, network }: Workstation, task: Task): Promise<void> {
   if (record.kubeconfig === undefined) await prepareCluster(contentsOf(network, task));
   else await buildAgent(defaultCacheDir(), task.onProgress, task.signal);
+}
+
+/**
+ * Returns the folder of the clone's Kubernetes, which an adopted cluster may predate. Builds it if necessary, and tries again
+ * each hour after a failure. Returns undefined once the signal has fired.
+ */
+export async function awaitCurrentKubernetes(
+  { onProgress, signal }: Task,
+  build = () => ensureBinaries({ cacheDir: defaultCacheDir(), distribution: SUPPORTED_DISTRIBUTION, signal }),
+  retryMs = BUILD_RETRY_MS,
+): Promise<string | undefined> {
+  while (!signal.aborted) {
+    try {
+      return await build();
+    } catch (error) {
+      if (signal.aborted) break;
+      onProgress(`The cluster keeps its older Kubernetes for now. ${(error as Error).message}`);
+      await sleep(retryMs, undefined, { signal }).catch(() => undefined);
+    }
+  }
+  return undefined;
 }
 
 /** Adopts a cluster that runs, so that a restart or a crash of the daemon ends no pod. */

@@ -229,6 +229,7 @@ export function printPlan({ out, env, progress }: CommandContext, plan: JoinPlan
       ],
       ["cluster", record.kubeconfig ?? "Kubernetes, with its own containerd, cgroups and network link"],
       ["installs", `its programs into ${defaultCacheDir()}`],
+      ["", isEmbedded ? "Kubernetes from source, unless it is there already" : undefined],
       ["", packages.length > 0 ? `with apt: ${packages.join(" ")}` : undefined],
       ["writes", files.folder],
       ["", serviceOf(env).file],

@@ -26,7 +26,7 @@ const recordSchema = z.looseObject({
 export type WorkstationRecord = z.infer<typeof recordSchema>;
 
 const SERVICE_VARIABLES =
-  /^(DEKUPER_(ORACLE_\w+|REAL_GPUS|KUBERNETES|DEBIAN_MIRROR)|(https?|no)_proxy|GO(PROXY|PATH|CACHE|MODCACHE))$/i;
+  /^(DEKUPER_(ORACLE_\w+|REAL_GPUS|DEBIAN_MIRROR)|(https?|no)_proxy|GO(PROXY|PATH|CACHE|MODCACHE))$/i;
 
 /** Returns the variables that the service needs. An empty one drops that of an earlier join. */
 export function serviceVariables(env: NodeJS.ProcessEnv): Record<string, string> {

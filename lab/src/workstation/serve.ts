@@ -3,7 +3,8 @@
  * leaves behind, and on no order of the boot: the daemon waits for the founder, and late GPUs restart an idle cluster.
  *
  * The cluster has its own cgroups. After a crash, and after a restart during a run, it keeps running, and the next process adopts
- * it. Any other stop lets the runs save, and then stops both.
+ * it. Any other stop lets the runs save, and then stops both. If the clone has a newer Kubernetes than an adopted cluster, the
+ * service builds it meanwhile, and restarts the cluster as soon as that has no runs.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,6 +15,7 @@ import { acquireLock } from "@dekuper/protocol/host";
 import { useProxy } from "@dekuper/protocol/node";
 import { type Handler, reduceBufferGcOverhead, workstationFiles } from "../../../cli/src/plugin-api.ts";
 import {
+  awaitCurrentKubernetes,
   findHardware,
   gainOfRestart,
   openCluster,
@@ -130,10 +132,7 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
   using inhibitor = new SleepInhibitor(serving.onProgress);
   try {
     const signal = AbortSignal.any([serving.signal, over.signal]);
-    return await Promise.race([
-      ended,
-      untilRestart(workstation, serving.programs, hasRuns, inhibitor, signal),
-    ]);
+    return await Promise.race([ended, untilRestart(workstation, { ...serving, signal }, hasRuns, inhibitor)]);
   } finally {
     if (serving.signal.aborted && runs !== undefined) await serving.shutdown.saveRuns(runs);
     over.abort();
@@ -144,12 +143,14 @@ async function runDaemon(workstation: Workstation, serving: Serving): Promise<st
 
 async function untilRestart(
   workstation: Workstation,
-  { agentImage }: Programs,
+  { programs: { agentImage }, onProgress, signal }: Serving,
   hasRuns: () => boolean,
   inhibitor: SleepInhibitor,
-  signal: AbortSignal,
 ): Promise<string> {
   const { files, record } = workstation;
+  let currentBinDir: string | undefined;
+  if (record.kubeconfig === undefined)
+    void awaitCurrentKubernetes({ onProgress, signal }).then((folder) => (currentBinDir = folder));
   for (let waitedMs = POLL_MS; ; waitedMs += POLL_MS) {
     inhibitor.set(hasRuns());
     await sleep(POLL_MS, undefined, { signal });
@@ -160,6 +161,8 @@ async function untilRestart(
     }
     const running = workingCluster(files);
     if (running === undefined) return "the cluster has stopped, or its certificates are not valid";
+    if (currentBinDir !== undefined && currentBinDir !== running.binDir && !hasRuns())
+      return "another version of Kubernetes is ready";
     if (waitedMs % HARDWARE_MS !== 0) continue;
     const gain = gainOfRestart(running, {
       ...(await findHardware(process.env)),

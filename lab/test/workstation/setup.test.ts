@@ -23,7 +23,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { outputHere, runHere } from "../../../test/kit/in-process.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { dekuperCommand } from "../../src/service/service.ts";
-import { gainOfRestart, registryOf } from "../../src/workstation/cluster.ts";
+import { awaitCurrentKubernetes, gainOfRestart, registryOf } from "../../src/workstation/cluster.ts";
 import { previewConfig, updatePrograms, writeConfig } from "../../src/workstation/config.ts";
 import { describeSelfTest } from "../../src/workstation/join.ts";
 import {
@@ -161,6 +161,21 @@ it("a cluster restarts for a late or updated driver, but not for a missing one",
     [gainOfRestart(working, working), gainOfRestart(working, without)],
     [undefined, undefined],
   );
+});
+
+it("a failed build of a newer Kubernetes is reported and tried again, until the service stops", async () => {
+  const [lines, stop] = [[] as string[], new AbortController()];
+  const task = { onProgress: (line: string) => lines.push(line), signal: stop.signal };
+  const build = async () => (lines.length < 2 ? assert.fail("No proxy answers.") : "bin");
+  assert.equal(await awaitCurrentKubernetes(task, build, 1), "bin");
+  assert.match(
+    lines.join("\n"),
+    /^(The cluster keeps its older Kubernetes for now\. No proxy answers\.\n?){2}$/,
+  );
+  const failing = awaitCurrentKubernetes({ ...task, onProgress: () => stop.abort() }, async () =>
+    assert.fail(),
+  );
+  assert.equal(await failing, undefined);
 });
 
 describe("the command on a workstation", () => {

@@ -1,5 +1,6 @@
 export { type EnsureBinariesOptions, ensureBinaries } from "./build/binaries.ts";
 export type { BinaryRecipe } from "./build/binary-recipes.ts";
+export { SUPPORTED_DISTRIBUTION } from "./build/distribution.ts";
 export { describeGpus } from "./devices/gpus.ts";
 export { offerRealGpus } from "./devices/real-gpus.ts";
 export { KubernetesError, type KubernetesErrorCode } from "./errors.ts";

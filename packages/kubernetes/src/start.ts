@@ -3,7 +3,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:f
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { acquireLock, lockHolder } from "../../protocol/src/node/host/index.ts";
-import { chooseDistribution, type DistributionFacts } from "./build/distribution.ts";
+import { chooseDistribution, type DistributionFacts, SUPPORTED_DISTRIBUTION } from "./build/distribution.ts";
 import { KubernetesError } from "./errors.ts";
 import { type ClusterLayout, clusterLayout, supervisorArguments } from "./layout.ts";
 import { registerCluster } from "./machine/machine-registry.ts";
@@ -36,7 +36,7 @@ export interface StartOptions extends PrepareOptions, MachineSettings {
   loopbackAt?: string | undefined;
   /** The path of NVIDIA's container runtime, for the RuntimeClass `nvidia`. The caller then also runs the GPUs' device plugin. */
   nvidiaRuntime?: string | undefined;
-  /** Makes it the long-lived cluster of a machine that somebody works on: see workstation.ts. */
+  /** Makes it the long-lived cluster of a machine that somebody works on: see workstation.ts. It overrides `distribution`. */
   workstation?: OwnerReserve | undefined;
   /** The systemd unit that needs the cluster until it has stopped, also during a shutdown. */
   usedBy?: string | undefined;
@@ -61,8 +61,9 @@ export async function startCluster(options: StartOptions): Promise<RunningCluste
   const { onProgress, signal } = options;
   const layout = clusterLayout(options.stateDir);
   await checkMachine(options.name);
-  const existing = options.workstation ? undefined : existingCluster(layout);
-  const distribution = chooseDistribution(options, { existing });
+  const distribution = options.workstation
+    ? SUPPORTED_DISTRIBUTION
+    : chooseDistribution(options, { existing: existingCluster(layout) });
   const prepared = await prepareCluster({ ...options, distribution });
   const lock = await acquireLock(layout.lifecycleLock, {
     waitMs: TURN_MS,

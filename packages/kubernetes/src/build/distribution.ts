@@ -1,6 +1,12 @@
 import { KubernetesError } from "../errors.ts";
 import type { Distribution } from "../settings.ts";
 
+/**
+ * What a cluster must run if anybody but its owner can order there. The packaged programs no longer get security fixes, and
+ * they unpack and start other people's images as root.
+ */
+export const SUPPORTED_DISTRIBUTION: Distribution = "source";
+
 export interface DistributionOptions {
   /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64, else `source`. */
   distribution?: Distribution | undefined;

@@ -50,7 +50,7 @@ export const CONTROLLERS = [
   "ttl-after-finished-controller",
 ];
 
-/** Turns on PodGroups: the scheduler then starts all pods of a group or none. Kubernetes 1.37 has them off by default. */
+/** Turns on PodGroups: the scheduler then starts all pods of a group or none. Kubernetes 1.38 has them off by default. */
 const GANG = ["--feature-gates=GenericWorkload=true"];
 
 /** Lets root of a user namespace pass pod security `restricted`. Kubernetes 1.35 always does, and has no such gate. */

@@ -3,10 +3,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { BINARY_RECIPES } from "../../src/build/binary-recipes.ts";
 import { chooseDistribution, type DistributionFacts } from "../../src/build/distribution.ts";
 import { clusterLayout } from "../../src/layout.ts";
 import { writeJson } from "../../src/settings.ts";
 import { existingCluster } from "../../src/start.ts";
+import { pinnedVersion } from "./pinned-version.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "dkp-choice-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -55,6 +57,16 @@ describe("a new cluster's Kubernetes", () => {
       code,
     });
   });
+});
+
+it("the source build reports the versions that it pins", () => {
+  const reported = BINARY_RECIPES.flatMap(({ variables }) => variables.map((one) => one.split("=")[1]));
+  const kubernetes = pinnedVersion("control-plane", "k8s.io/kubernetes");
+  const containerd = pinnedVersion("containerd", "github.com/containerd/containerd/v2");
+  assert.deepEqual(
+    new Set(reported),
+    new Set([kubernetes, ...kubernetes.slice(1).split(".", 2), containerd]),
+  );
 });
 
 describe("an existing cluster", () => {
