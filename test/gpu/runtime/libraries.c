@@ -16,7 +16,7 @@ extern unsigned stand_in_launches;
 IGNORE(__cudaRegisterFatBinaryEnd) IGNORE(__cudaRegisterVar) IGNORE(__cudaUnregisterFatBinary)
 IGNORE(cudaDeviceSynchronize) IGNORE(cudaFuncSetAttribute) IGNORE(cudaThreadExchangeStreamCaptureMode)
 IGNORE(cudaEventDestroy) IGNORE(cudaEventQuery) IGNORE(cudaEventRecord) IGNORE(cudaEventRecordWithFlags) IGNORE(cudaEventSynchronize)
-IGNORE(cudaStreamQuery) IGNORE(cudaStreamSynchronize) IGNORE(cudaStreamWaitEvent)
+IGNORE(cudaStreamDestroy) IGNORE(cudaStreamQuery) IGNORE(cudaStreamSynchronize) IGNORE(cudaStreamWaitEvent)
 GET_SECOND(cudaStreamGetCaptureInfo) GET_SECOND(cudaStreamGetCaptureInfo_v2)
 
 CREATE(cublasCreate_v2) IGNORE(cublasDestroy_v2) IGNORE(cublasSetStream_v2) IGNORE(cublasSetWorkspace_v2)
@@ -51,6 +51,9 @@ static int copy(const void *from, void *to, size_t count, int type) {
 }
 #define COPY(name) [[gnu::alias("copy")]] int name(const void *, void *, size_t, int);
 COPY(ncclAllGather) COPY(ncclAllReduce) COPY(ncclBroadcast) IGNORE(ncclBcast)
+COPY(ncclAllGatherConfig) COPY(ncclAllReduceConfig) COPY(ncclBroadcastConfig)
 int ncclCommInitRankConfig(void **group, int processes) { *group = HANDLE; return processes != 1; }
 IGNORE(ncclGetUniqueId) IGNORE(ncclGroupStart) IGNORE(ncclGroupEnd) GET_SECOND(ncclCommGetAsyncError)
+int ncclCommCount(void *group, int *count) { *count = 1; return 0; }
+GET_SECOND(ncclCommUserRank) IGNORE(ncclCommRegister) IGNORE(ncclCommDeregister)
 IGNORE(ncclCommAbort) IGNORE(ncclCommDestroy) IGNORE(ncclCommFinalize)

@@ -13,14 +13,17 @@ export interface TorchBuild {
   readonly gigabytes: number;
 }
 
-/** The newest comes first. After a change, run lock-main.ts. */
+/**
+ * The newest comes first. Each of the others is the last release on the index for its CUDA, and so for its oldest cards. They
+ * have no wheels for Python 3.15, and 2.7 has none for 3.14. After a change, run lock-main.ts.
+ */
 export const BUILDS: readonly TorchBuild[] = [
   {
-    torch: "2.13.0",
-    torchvision: "0.28.0",
-    cuda: "13.0",
+    torch: "2.16.0",
+    torchvision: "0.29.2",
+    cuda: "13.2",
     capabilities: { x64: [7.5, 12.9], arm64: [8, 12.9] },
-    gigabytes: 4.8,
+    gigabytes: 5.8,
   },
   { torch: "2.10.0", torchvision: "0.25.0", cuda: "12.8", capabilities: { x64: [7, 12.9] }, gigabytes: 7.2 },
   { torch: "2.7.1", torchvision: "0.22.1", cuda: "12.6", capabilities: { x64: [5, 9] }, gigabytes: 5.3 },

@@ -11,10 +11,10 @@ const gpusOf = (capability: number, cuda: string): Gpus => ({ cuda, real: { capa
 for (const [card, capability, driver, built] of [
   ["a GTX 1080", 6.1, "13.0", "12.6"],
   ["a V100", 7, "13.0", "12.8"],
-  ["a T4", 7.5, "13.3", "13.0"],
+  ["a T4", 7.5, "13.0", "13.2"],
   ["an RTX 4090", 8.9, "12.2", "12.8"],
   ["an RTX 5090", 12, "12.8", "12.8"],
-  ["an RTX 5090", 12, "14.0", "13.0"],
+  ["an RTX 5090", 12, "14.0", "13.2"],
 ] as const)
   it(`${card} with a driver for CUDA ${driver} gets a torch for CUDA ${built}`, () => {
     assert.equal(chooseBuild(gpusOf(capability, driver), "x64").cuda, built);

@@ -1,15 +1,18 @@
 import { msg, onCommandLine, type TaskWarning, taskWarning } from "@dekuper/protocol";
 import { allowsOnlyOlderThan, allowsVersion, type Requirement, versionBounds } from "./versions.ts";
 
-/** The oldest and the newest torch of the template's images: a local market's on Volta, and NVIDIA's preview of 2.14. */
-const IMAGE_TORCH_VERSIONS = ["2.10.0", "2.13.99"];
+/** The torches of the template's images: a local market's on Volta, NVIDIA's preview of 2.14, and a local market's newest. */
+const IMAGE_TORCH_VERSIONS = ["2.10.0", "2.13.99", "2.16.0"];
 /** What a local market installs for cards before Volta. A pin that excludes it must not get such a card. */
 const OLD_CARDS_TORCH_VERSION = "2.7.1";
 
 const fitsImages = ({ versions }: Pick<Requirement, "versions">): boolean =>
   IMAGE_TORCH_VERSIONS.every((version) => allowsVersion(versions, version));
 
-/** The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA]. */
+/**
+ * The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA].
+ * Releases from 2.15 on are built for CUDA 13.2, which needs no newer driver than 13.0 does.
+ */
 const DEFAULT_CUDA = [
   ["2.11", "0.26", "13.0"],
   ["2.8", "0.23", "12.8"],
