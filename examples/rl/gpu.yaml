@@ -16,7 +16,7 @@ roles:
   rollout:
     replicas: 1-4
     interruptible: true
-    image: vllm/vllm-openai:v0.35.0
+    image: vllm/vllm-openai:v0.36.0
     # TRL wants a slot for each adapter that its rollouts may still name: max_staleness + 2.
     command: >-
       python3 -m dekuper.pool serve --
