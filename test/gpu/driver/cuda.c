@@ -131,6 +131,7 @@ GET(CtxGetLimit, size_t, 0)
 GET(OccupancyMaxActiveClusters, int, 1)
 GET(PointerGetAttribute, CUdeviceptr, pointer, int name, CUdeviceptr pointer)
 CUresult cuDevicePrimaryCtxGetState(CUdevice device, unsigned *flags, int *is_active) { *flags = 0; *is_active = 1; return 0; }
+CUresult cuStreamIsCapturing(CUstream stream, int *status) { *status = 0; return 0; }
 CUresult cuGetErrorString(CUresult code, const char **text) {
   *text = code == NO_BINARY_FOR_GPU ? "no kernel image is available for execution on the device" : "the stand-in refuses this call";
   return 0;
