@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../packages/protocol/task.schema.json
-# Written from the sources of TRL 1.21 and vLLM 0.35. It has never run on a GPU.
+# Written from the sources of TRL 1.21 and vLLM 0.36. It has never run on a GPU.
 name: rl-gpu
 budget: 40
 roles:

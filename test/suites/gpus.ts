@@ -30,7 +30,7 @@ export const gpuSuites: readonly Suite[] = [
         subject: [DEVICES, CUDA_TORCH, "packages/kubernetes/src/images"],
       },
       lab: {
-        needs: [...realPods, ...standInDriver, "geth", "program:ip"],
+        needs: [...realPods, ...standInDriver, "geth", "newest-kubernetes", "program:ip"],
         subject: [DEVICES, CUDA_TORCH, "packages/kubernetes/src/images/pull.ts"],
       },
       namespaces: { subject: [...LIGHT_CARDS, ...LIGHT_IMAGE] },
