@@ -96,6 +96,12 @@ describe("the chart", () => {
       assert.ok(!mentions("--set", `settings.remoteControl=${value}`));
   });
 
+  it("checks the settings again beside a new daemon, where the check sees the machines", () => {
+    const { metadata, spec } = render().find("Pod", "node-check-after") ?? assert.fail("no second check");
+    assert.match(metadata.annotations["helm.sh/hook"], /post-install/);
+    assert.equal(spec.serviceAccountName, "node");
+  });
+
   it("adds monitoring and a certificate on request", () => {
     const wanted = "monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example,tlsSecret=gpus";
     const { stdout } = helm("template", "--api-versions", "monitoring.coreos.com/v1", "--set", wanted);
