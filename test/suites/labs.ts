@@ -4,7 +4,7 @@ import { eachFile, nodeTests } from "../lib/test-files.ts";
 import { lightPods, realPods, standInDriver } from "./needs.ts";
 
 const inGuest: readonly Need[] = ["kubernetes", "newest-kubernetes", "guests", "program:ssh"];
-const inLan: readonly Need[] = [...realPods, "geth", "program:ip", "program:curl"];
+const inLan: readonly Need[] = [...realPods, "newest-kubernetes", "geth", "program:ip", "program:curl"];
 
 /** What the embedded Kubernetes asks of the kernel, systemd and the firewall. */
 const ON_THE_KERNEL = [
