@@ -36,7 +36,10 @@ describe("the command, installed from the git URL", () => {
   it("brings only its WebRTC library, and is the only program", () => {
     const names = (folder: string) => readdirSync(join(prefix, folder)).sort();
     const webRtc = ["@node-datachannel", "detect-libc", "node-datachannel"];
-    assert.deepEqual(names("lib/node_modules/@dekuper/repository/node_modules"), webRtc);
+    assert.deepEqual(names("lib/node_modules/@dekuper/repository/node_modules"), [
+      ".package-lock.json",
+      ...webRtc,
+    ]);
     assert.deepEqual(names("bin"), ["dekuper"]);
   });
 
