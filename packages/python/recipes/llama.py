@@ -19,6 +19,8 @@ from progress import Meter, counted
 
 THREADS = str(torch.get_num_threads())
 SHOWN_CHARACTERS = 2000
+# llama-server answers so, with the text behind it, if that is not UTF-8, as when the limit cuts a character in two.
+UNPARSED = "Failed to parse input at pos 0: "
 
 
 def run(doing: str, *command: Any, writes: Path | None = None) -> None:
@@ -71,6 +73,9 @@ class Server(HTTPConnection):
             answer = json.load(response)
         finally:
             self.close()
+        message = answer.get("error", {}).get("message", "")
+        if route == "/completion" and message.startswith(UNPARSED):
+            return {"content": message.removeprefix(UNPARSED)}
         if response.status != 200:
             raise HTTPException(f"llama-server refused {route}: {answer}")
         return answer
