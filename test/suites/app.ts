@@ -31,7 +31,7 @@ export const appSuites: readonly Suite[] = [
       groups: { subject: [...features("runs", "storage"), ...inSdk("run/groups", "run/deletion")] },
       recipe: {
         needs: [...isolatedLightPods, "light-torch", "chromium"],
-        subject: [...features("recipe"), "packages/tune/src"],
+        subject: [...features("recipe", "tuned"), "packages/tune/src"],
       },
       "released-profile": {
         needs: [...lightPods, "git-history", "chromium"],
