@@ -79,7 +79,7 @@ async function openClients() {
       await all((client) => inPod(client, condition));
       // The pod may end before its shell answers.
       await all((client) =>
-        inPod(client, "(trap '' HUP; sleep 1; touch /tmp/.dekuper-go) >/dev/null 2>&1 &"),
+        inPod(client, "trap '' HUP; (sleep 1; touch /tmp/.dekuper-go) >/dev/null 2>&1 &"),
       );
     },
     async ended(kind: string, starts: string): Promise<void> {
