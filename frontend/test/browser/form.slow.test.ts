@@ -190,8 +190,11 @@ it("the form's remedies", async (t) => {
     await looksRight(page, "managed-choice");
   });
 
+  await page.goto("about:blank");
+  await market.addBusyNode("L40S");
+  await market.addLender("A100");
+
   await t.test("offers to queue at the list price if all machines are busy", async () => {
-    await market.addBusyNode("L40S");
     await openDraft(page, market.url, { resources: { gpu: "L40S" } });
     await button(page, /^Queue at up to/).click();
     await button(page, /^Wait, then run for/).click({ trial: true });
@@ -205,7 +208,6 @@ it("the form's remedies", async (t) => {
   });
 
   await t.test("offers an interruptible node only once the user accepts that, and marks it", async () => {
-    await market.addLender("A100");
     await openDraft(page, market.url, { resources: { gpu: "A100" } });
     await page.getByText("No provider fits").waitFor();
     await button(page, "Accept interruption").click();

@@ -45,9 +45,12 @@ export function describeOutputs({ url, visitor }: AppMarket): void {
     it("is searched in 100,000 lines, exports every point of its curve, and arrives with 1,000 files and a large one in one click", async () => {
       await using user = await visitor(20);
       const { page } = user;
-      user.context.setDefaultTimeout(1_200_000);
+      user.context.setDefaultTimeout(sized(300_000, 1_200_000));
       const big = `dd if=/dev/urandom bs=1000000 count=${sized(50, 2_000)} 2>/dev/null | tee /tmp/model.bin | md5sum > /output/md5\nmv /tmp/model.bin /output/`;
-      await orderRun(page, url, { script: MANY + big, resources: { memory: "1Gi", storage: "6Gi" } });
+      await orderRun(page, url, {
+        script: MANY + big,
+        resources: { memory: "1Gi", storage: sized("1Gi", "6Gi") },
+      });
       await openTab(page, "Log");
       await page.getByRole("log").getByText("99999").waitFor();
       await page.getByLabel("Search the log").fill("VERY first");
@@ -180,7 +183,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       const earlier = readFileSync(await download(page, "Download the earlier save"), "latin1");
       assert.match(earlier, /output\/saved\.txt.*forty-two.*checkpoint\/step.* at 7/s);
       await looksRight(page, "earlier-save");
-      await openPage(page, url, "New run");
+      await page.goto(`${url}/submit`);
       await button(page, RUN).waitFor();
       assert.equal(
         await page.getByText("It resumes from").count(),
