@@ -1,7 +1,7 @@
 # YAML, so that each rule that is off can say why.
 extends: "solhint:recommended"
 rules:
-  compiler-version: ["error", "0.8.37"]
+  compiler-version: ["error", "0.8.39"]
   func-visibility: ["error", { ignoreConstructors: true }]
   # Clients read immutables through their getters, which are named like any other function.
   immutable-vars-naming: ["error", { immutablesAsConstants: false }]

@@ -9,7 +9,7 @@ import { configVariable, defineConfig } from "hardhat/config";
 
 /** One compiler setting for tests, local networks and production: the tested code is the deployed code. */
 const compiler = {
-  version: "0.8.37",
+  version: "0.8.39",
   // The compiler of the npm package `solc`, so that nothing is downloaded.
   path: createRequire(import.meta.url).resolve("solc/soljson.js"),
   settings: {

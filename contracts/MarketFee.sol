@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title Market fee
 /// @notice The share of each payment that a market keeps, and who receives it. The share never changes.

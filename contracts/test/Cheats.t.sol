@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title Cheat codes
 /// @notice The functions of Hardhat's test runner that these tests use. They are those of Foundry.

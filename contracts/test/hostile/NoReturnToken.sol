@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.37;
+pragma solidity 0.8.39;
 
 /// @title No-return token
 /// @notice Its functions return nothing, as those of the first dollar tokens.

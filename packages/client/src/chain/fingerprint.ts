@@ -17,11 +17,16 @@ export interface KnownRevision {
   readonly paymentEscrow: Fingerprint;
 }
 
-/** Matches the source hash that the compiler embeds. It is never executed, and changes even when only a comment does. */
-const METADATA_HASH_PATTERN = /(?<=a264697066735822)[0-9a-f]{68}(?=64736f6c6343)/g;
+/**
+ * Matches the source hash and the compiler's version that the compiler embeds. They are never executed, and change with a
+ * comment or a compiler that leaves the code as it is.
+ */
+const METADATA_PATTERN = /(?<=a264697066735822)[0-9a-f]{68}64736f6c6343[0-9a-f]{6}/g;
+/** What is hashed in their place: no source hash, and version 0.8.37, with which the released fingerprints were taken. */
+const FIXED_METADATA = `${"0".repeat(68)}64736f6c6343000825`;
 const WORD_HEX_DIGITS = 64;
 
-/** Hashes bytecode with its metadata and immutables zeroed. Returns undefined if the copies of an immutable differ. */
+/** Hashes bytecode without its metadata and immutables. Returns undefined if the copies of an immutable differ. */
 export function hashOfCode(code: Hex, immutables: Fingerprint["immutables"] = []): Hex | undefined {
   let digits = code.slice(2).toLowerCase();
   for (const offsets of immutables) {
@@ -30,5 +35,5 @@ export function hashOfCode(code: Hex, immutables: Fingerprint["immutables"] = []
     for (const at of offsets)
       digits = digits.slice(0, 2 * at) + "0".repeat(WORD_HEX_DIGITS) + digits.slice(2 * at + WORD_HEX_DIGITS);
   }
-  return keccak256(`0x${digits.replace(METADATA_HASH_PATTERN, "0".repeat(68))}`);
+  return keccak256(`0x${digits.replace(METADATA_PATTERN, FIXED_METADATA)}`);
 }
