@@ -97,6 +97,9 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
     return digest;
   };
 
+  await founder.run(
+    "umask 022; mkdir -p ~/disk/data; mount --bind ~/disk /mnt; echo shared > /mnt/data/note",
+  );
   const create = "market create lab --no-app --images busybox,agent";
   const invitationOf = async (line: string): Promise<string> =>
     (await founder.start(`${released} ${line}`).json<{ invitation: string }>()).invitation;
@@ -122,9 +125,6 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
     member.run(`${released} market join ${memberInvitation}`),
   ]);
 
-  await founder.run(
-    "umask 022; mkdir -p ~/disk/data; mount --bind ~/disk /mnt; echo shared > /mnt/data/note",
-  );
   const volumes = { data: "/data" };
   await Promise.all([
     founder.run(`${released} node share /mnt/data`),
