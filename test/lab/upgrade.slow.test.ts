@@ -141,10 +141,21 @@ it(`a lab of release ${newestRelease.version} with two workstations`, { timeout:
   await saver.until(/^begun$/m);
   await saver[Symbol.asyncDispose]();
   const waiting = task("waiting", "echo $((6 * 7)) waited", { resources });
-  const { queue } = await answerOf<{ queue: object }>(member, `${released} ${waiting} --wait --detach`);
+  await member.run(`${released} ${waiting} --wait --detach`);
+  const { queue, supervisor } = await until(
+    "the waiting run's ticket",
+    async () => {
+      const shown = await answerOf<{ queue?: object; supervisor: number }>(
+        member,
+        `${released} show waiting`,
+      );
+      return shown.queue && shown;
+    },
+    { intervalMs: 2_000, timeoutMs: 120_000 },
+  );
   assert.partialDeepStrictEqual(queue, { position: 1 });
   // The old command's supervisor would end the run when it meets the upgraded workstation.
-  process.kill((await answerOf<{ supervisor: number }>(member, `${released} show waiting`)).supervisor);
+  process.kill(supervisor);
   const ticketsNow = (): { id: string; since: number }[] => {
     using db = new DatabaseSync(join(files.state, "oracle.sqlite"), { readOnly: true });
     return JSON.parse(`${db.prepare("SELECT value FROM meta WHERE key = 'tickets'").get()?.value}`);
