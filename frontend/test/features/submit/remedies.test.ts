@@ -68,10 +68,10 @@ it("no warning about a task names one of the command's flags outside a mention",
   const manual = readFileSync(new URL("../../../../docs/reference/cli.md", import.meta.url), "utf8");
   const flags = new Set(manual.match(/--[a-z][a-z-]+/g));
   const cwd = join(import.meta.dirname, "../../../../packages");
-  // Only the command translates Slurm scripts.
+  // Only the command translates Slurm scripts, and sources.ts holds the Python that runs in pods.
   const found = globSync("{client/src/task,project/src,tune/src}/**/*.ts", {
     cwd,
-    exclude: ["project/src/{slurm,node}/**", "**/slurm-task.ts"],
+    exclude: ["project/src/{slurm,node}/**", "**/slurm-task.ts", "tune/src/recipes/sources.ts"],
   }).flatMap((path) =>
     readFileSync(join(cwd, path), "utf8")
       .split("\n")
