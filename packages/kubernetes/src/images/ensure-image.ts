@@ -72,7 +72,8 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
     writeLayer: writeCommandLayer,
   },
   torch: {
-    config: { Env: ["PATH=/usr/local/bin:/usr/bin:/bin"], Cmd: ["python3"] },
+    // Without a token on every worker, `ray start` would refuse to run.
+    config: { Env: ["PATH=/usr/local/bin:/usr/bin:/bin", "RAY_AUTH_MODE=disabled"], Cmd: ["python3"] },
     contents: torchContents,
     isLarge: true,
     writeLayer: writeTorchLayer,
