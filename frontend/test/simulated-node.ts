@@ -22,6 +22,7 @@ import {
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
 import { signResult } from "../../oracle/src/leases/result/statement.ts";
+import { CLIENT_INACTIVE_SECONDS } from "../../oracle/src/offers/plan/turns.ts";
 import { startChunkServer } from "../../oracle/src/peers/chunk-service.ts";
 import { DialPolicy } from "../../oracle/src/peers/guard/policy.ts";
 import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peers/peer.ts";
@@ -53,6 +54,8 @@ interface Lease extends Remembered {
   /** Token base units. */
   readonly ratePerHour: bigint;
   readonly stopped: AbortController;
+  /** When its client last asked to prepare it, Unix milliseconds. */
+  askedAt: number;
 }
 
 const lacking = () => Promise.reject(new DekuperError("WRONG_STATE", "This node reaches no other node."));
@@ -97,6 +100,14 @@ export async function startSimulatedNode(
   const counts = { notes: 0, sentBytes: 0 };
   const rates = { ...standardOffer, ...offer }.rates;
 
+  const busy = (): number =>
+    [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase)).length;
+  const prepared = (): number =>
+    [...leases.values()].filter(
+      ({ status, askedAt }) =>
+        status.phase === "waiting" && Date.now() < askedAt + 1000 * CLIENT_INACTIVE_SECONDS,
+    ).length;
+
   const answers: RequestHandlers = {
     wait: async () => ({ refused: { reason: "no-queue" } }),
     leave: async () => ({}),
@@ -107,8 +118,7 @@ export async function startSimulatedNode(
       const { resources, workers } = envelope;
       const { interruptible } = offer;
       if (interruptible && !acceptsInterruption) return { refused: { reason: "interruptible" } };
-      const busy = [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase));
-      if (busy.length >= slots) return { refused: { reason: "busy" } };
+      if (busy() >= slots) return { refused: { reason: "busy" } };
       return {
         workers,
         ratePerHour: rateOf(rates, resources, workers),
@@ -126,8 +136,14 @@ export async function startSimulatedNode(
         workers: Array(envelope.workers).fill("waiting"),
       } as const;
       const stopped = new AbortController();
-      if (!leases.has(taskId))
+      const known = leases.get(taskId);
+      if (known) known.askedAt = Date.now();
+      else if (busy() >= slots) return { refused: { reason: "busy" } };
+      else if (busy() + prepared() >= slots)
+        return { isReady: false, doing: "waiting for another order", isQueued: true, ratePerHour };
+      else
         leases.set(taskId, {
+          askedAt: Date.now(),
           consumer,
           index,
           order,

@@ -58,6 +58,7 @@ export interface NegotiateOptions
     | "onProgress"
     | "confirmRate"
     | "confirmProvider"
+    | "onAdmitted"
     | "signal"
   > {
   /** The nodes that are already part of the run. */

@@ -69,6 +69,8 @@ export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "
   >;
   /** Places the order while the node is still loading data into the pods, because another provider is billing in the meantime. */
   readonly isHurried?: boolean | undefined;
+  /** @internal */
+  readonly onAdmitted?: (() => Promise<void>) | undefined;
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -214,6 +216,7 @@ async function waitUntilReady(
   let reachedAt = began;
   let admittedAt = began;
   let isCutOff = false;
+  let isAdmitted = false;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
     if (!isCutOff) {
       upload.requireFine();
@@ -247,6 +250,10 @@ async function waitUntilReady(
       if (answer.isQueued === true)
         began = admittedAt = reachedAt; // time in the queue does not count against the node
       else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
+      if (!isAdmitted && answer.isQueued !== true) {
+        isAdmitted = true;
+        await from.onAdmitted?.();
+      }
       // While the node downloads inputs, it may take as long as it makes progress.
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
       // So may a local market or a lab, which installs torch for its first GPU task. A stranger could hold up a launch that way. Only new lines

@@ -77,6 +77,8 @@ export interface StartOptions {
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
   /** Called once for each node, including replacements, before it receives any data. Throwing cancels the launch. */
   readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
+  /** @internal Called when a node begins to prepare, and no longer makes the order wait for the account's others. */
+  readonly onAdmitted?: (() => Promise<void>) | undefined;
   /** @internal The account's other keys, whose volumes are included too. */
   readonly otherKeys?: readonly Signer[] | undefined;
   /** @internal Returns the encrypted note about the run that is stored on a site's node: see `runNoteSchema`. */

@@ -110,6 +110,8 @@ export function orderOptionsFor(
       };
     });
   };
+  const notePreparation = async (): Promise<void> =>
+    void (await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true })));
   const store: RunStore = { save, load: async () => planned.run, all: access.runs.all };
   return {
     ...access,
@@ -128,10 +130,10 @@ export function orderOptionsFor(
       await context.confirmProvider?.(offer, task);
       await consentToOffer(context, task, offer);
       context.ticket?.choose(offer);
-      // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.
-      if (kind === "move" || (kind !== "rerun" && planned.phase === "waiting"))
-        await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
+      if (kind === "move") await notePreparation();
     },
+    // The flag lets the next run in line search, and two that wait at one node would race for its machine.
+    onAdmitted: planned.phase === "waiting" ? notePreparation : undefined,
     onUnordered: async (): Promise<void> => void (await context.update(withoutPendingOrder)),
     // Recorded first, or the next supervisor would take the stop for the user's. A failed move stays at its old provider.
     onKeyRefused: async (leases): Promise<void> => {

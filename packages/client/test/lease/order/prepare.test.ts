@@ -128,3 +128,13 @@ it("a long preparation outlasts a loss of contact, and its upload resumes", asyn
   await rejects(withOutage(5, 40), offline);
   await rejects(withOutage(800, 40, { isHurried: true }), offline);
 });
+
+it("an order counts as admitted once, when it no longer waits for the account's others", async () => {
+  const answers = [{ isQueued: true }, { isQueued: true }, {}, {}, { isReady: true }];
+  const left: number[] = [];
+  const ask = async () => ({ doing: "", ratePerHour: 1n, ...answers.shift() });
+  await prepare({ ask, put: async () => undefined }, true, {
+    onAdmitted: async () => void left.push(answers.length),
+  });
+  deepEqual(left, [2]);
+});
