@@ -94,7 +94,7 @@ const CASES: Readonly<Record<string, Case>> = {
     before: OTHER_TORCH.replaceAll("99", "1.99"),
     command: `python train.py && ${PIP_SEES} && printenv GLIBC_TUNABLES`,
     log: [
-      /^torch==1\.99 does not fit .* its own torch.*With --image-torch/m,
+      /^torch==1\.99 does not fit .* its own Python 3\.10 and torch.*With --image-torch/m,
       /^trained #008080 torch 1\.99 /m,
       /^vision None$/m,
       SEEN,
