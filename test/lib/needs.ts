@@ -22,7 +22,6 @@ const runs =
 
 const probes = {
   chromium: runs(`Chromium at ${CHROMIUM}, or DEKUPER_CHROMIUM`, [CHROMIUM, "--version"]),
-  conda: () => (["micromamba", "mamba", "conda"].some(isOnPath) ? undefined : "micromamba, mamba or conda"),
   gcc: runs("gcc with the C library", ["gcc", "-xc", "-o", devNull, "-"], "int main(void) { return 0; }"),
   "gcc-c23": runs("a gcc with C23, such as GCC 16", ["gcc", "-std=gnu23", "-E", "-xc", "-"]),
   go: runs("Go", ["go", "version"]),
