@@ -45,3 +45,12 @@ class Gguf(Case):
         self.assertEqual((code, report and report["verdict"]), (1, "different"), log)
         self.assertEqual(report["samePrompts"], 8, "although the server turns thinking on")
         self.assertEqual([path.name for path in task.folder.glob("output/export/*.gguf")], ["tiny-Q4_K_M.gguf"])
+
+        with self.subTest("a sample answer may end inside a character"):
+            from llama import serving
+
+            vocabulary = AutoTokenizer.from_pretrained(self.folder / "thinker").get_vocab()
+            only_first_byte = [[vocabulary["Ã"], 1000]]
+            with serving(task.folder / "output/export/tiny-Q4_K_M.gguf", self.folder, 64) as server:
+                answer = server.ask("/completion", prompt="a", n_predict=3, temperature=0, logit_bias=only_first_byte)
+            self.assertEqual(set(answer["content"]), {"\N{REPLACEMENT CHARACTER}"})
