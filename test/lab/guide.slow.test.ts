@@ -166,7 +166,8 @@ it("a lab with two workstations", { timeout: 3_600_000 }, async (t) => {
   let moved = "";
   await step("an owner takes a workstation back, and the run ends on the other", async () => {
     cpSync(new URL("train.py", import.meta.url), join(project, "train.py"));
-    const run = member.start(train.replace(" -- ", " --to ../moved -- "));
+    // On the other machine its memory blocks a GPU, which the default budget would not pay for.
+    const run = member.start(train.replace(" -- ", " --to ../moved --budget 10 -- "));
     await run.until(/halfway$/m);
     assert.notEqual((await member.json("show")).node, node, "The founder's machine is cheaper.");
     const [drain = "", status = ""] = next("A workstation");
