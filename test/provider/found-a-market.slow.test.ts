@@ -56,7 +56,8 @@ it("two groups found a market", { timeout: 3_600_000 }, async (t) => {
   const internet = new Internet(t);
   // Base Sepolia's id, its usual price of gas, and the limits of its public RPC.
   const geth = await startChain(t, { rules: "osaka", chainId: 84_532, gasPrice: 6_000_000n });
-  await internet.serveRpc((await startPublicRpc(t, geth.rpcUrl, { logBlocks: 500 })).url);
+  const publicRpc = await startPublicRpc(t, geth.rpcUrl, { logBlocks: 500 });
+  await internet.serveRpc(publicRpc.url);
   await internet.serveRegistry({ isPublic: false });
   const programs = [await installHelm(), binDir];
   const founder = new Party(internet.on(await internet.openFounder()), programs, {
@@ -250,7 +251,7 @@ it("two groups found a market", { timeout: 3_600_000 }, async (t) => {
     campus: northCampus,
     consumer: south,
     images: images(),
-    rpcUrl: geth.rpcUrl,
+    rpcUrl: publicRpc.url,
     certificate: internet.certificate,
   });
 });

@@ -18,7 +18,7 @@ export interface Operation {
   readonly campus: Campus;
   readonly consumer: Party;
   readonly images: ImagesFile;
-  /** On the loopback address. */
+  /** On the loopback address. It must answer under any host name, which geth itself does not. */
   readonly rpcUrl: string;
   /** The file with the authority of the market's registry and RPC. */
   readonly certificate: string;
