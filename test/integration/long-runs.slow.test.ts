@@ -51,11 +51,12 @@ describe("checkpoints in a bucket", () => {
       file: string,
       method = "PUT",
       headers = {},
+      required: object = { [NO_COPY.name]: NO_COPY.value },
     ) =>
       (
         await fetch(`${base}${file}?${query}&X-Amz-Signature=${signatures[1]}`, {
           method,
-          headers: { [NO_COPY.name]: NO_COPY.value, ...headers },
+          headers: { ...required, ...headers },
           ...(method === "PUT" && { body: "x" }),
         })
       ).status;
@@ -71,7 +72,9 @@ describe("checkpoints in a bucket", () => {
       [403, 403, 403, 403],
     );
     const others = await bucket.signWrites("others", 2, 600);
-    assert.equal(await answer(others, "1", "PUT", { "x-amz-copy-source": "/mine/my%20runs/links/1" }), 412);
+    const copy = { "x-amz-copy-source": "/mine/my%20runs/links/1" };
+    assert.equal(await answer(others, "1", "PUT", copy), 412);
+    assert.ok((await answer(others, "1", "PUT", copy, {})) >= 400, "the header against copies is signed");
     assert.equal(await answer(others, "1", "PUT", { "x-amz-meta-snowball-auto-extract": "true" }), 400);
     const brief = await bucket.signWrites("links", 2, 1);
     await until("the expiry", async () => (await answer(brief, "1")) === 403);
