@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, it } from "node:test";
+import { until } from "../../../test/kit/until.ts";
 import { openHistoryMarket } from "../history-market.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import {
@@ -133,5 +134,11 @@ it("withdraws once at a double click", async () => {
     [1, 2].map(() => element.click()),
   );
   await page.getByText("Withdrawn.").waitFor();
-  assert.equal((await user.market.funds(address)).tokens, 1_000_000n);
+  // A repeated withdrawal would be mined before this one.
+  await field(page, "Amount to withdraw").fill("5");
+  await field(page, "To").fill(address);
+  for (const name of ["Review withdrawal", "Withdraw 5.00 dUSD"]) await button(page, name).click();
+  const tokens = async () => (await user.market.funds(address)).tokens;
+  await until("the next withdrawal", async () => (await tokens()) > 5_000_000n);
+  assert.equal(await tokens(), 6_000_000n);
 });
