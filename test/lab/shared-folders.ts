@@ -116,7 +116,12 @@ export async function shareFolders(
         securityContext: { runAsUser: 1000, runAsGroup: 1000 },
       };
       // Tasks with GPUs have this runtime.
-      const spec = { runtimeClassName: "nvidia", restartPolicy: "Never", containers: [container] };
+      const spec = {
+        runtimeClassName: "nvidia",
+        tolerations: [{ key: "nvidia.com/gpu", operator: "Exists" }],
+        restartPolicy: "Never",
+        containers: [container],
+      };
       const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "plain" }, spec };
       writeFileSync(join(machine.home, "pod.json"), JSON.stringify(pod));
       await machine.run(`${kubectl} create -f ~/pod.json`);
