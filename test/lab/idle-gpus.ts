@@ -53,5 +53,5 @@ export async function releaseIdleShell(t: TestContext, workstation: Machine, lap
   assert.match(said, /stopped by its provider: a GPU had stayed below.*warning: A GPU stays below 10% load/);
   assert.match(await board(), /gpu1 bo 1 0% /);
   assert.doesNotMatch(used.stdout(), /somebody waits/);
-  await laptop.run(as("bo", "stop shell --yes"));
+  await laptop.run(`cd ~/of-bo; ${as("bo", "stop shell --yes")}`);
 }
