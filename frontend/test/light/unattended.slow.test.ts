@@ -145,15 +145,6 @@ it("the form launches a managed run, which has a shell and moves, and which anot
   await button(page, "Move the run").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
   await page.getByRole("log").getByText("start 2").waitFor();
-
-  const policy = await page.context().newPage();
-  await policy.goto(`${url}/nodes/${providers[0]?.operator.address}`);
-  await policy.getByText("1 running").waitFor();
-  const unconfirmed = policy.getByText(/confirmed your policy/);
-  await Promise.all([unconfirmed.waitFor(), button(policy, "Block").click()]);
-  await unconfirmed.waitFor({ state: "detached" });
-
-  await policy.close();
   await page.close();
 
   await using elsewhere = await browserWith(user.secret);
@@ -165,6 +156,16 @@ it("the form launches a managed run, which has a shell and moves, and which anot
   await looksRight(other, "managed-run");
   for (const name of ["Extend", "Show the price", PAY]) await button(other, name).click();
   await other.getByText(/^Ends in 1h \d+m/).waitFor();
+
+  // This comes last, because a blocked provider gets no extension.
+  const policy = await other.context().newPage();
+  await policy.goto(`${url}/nodes/${providers[0]?.operator.address}`);
+  await policy.getByText("1 running").waitFor();
+  const unconfirmed = policy.getByText(/confirmed your policy/);
+  await Promise.all([unconfirmed.waitFor(), button(policy, "Block").click()]);
+  await unconfirmed.waitFor({ state: "detached" });
+  await policy.close();
+
   assert.equal(await stopRun(other), "Stopped");
   await openTab(other, "Files");
   assert.match(readFileSync(await download(other, "Download starts"), "utf8"), /^x\nx\n/);
