@@ -157,8 +157,8 @@ it("the form launches a managed run, which has a shell and moves, and which anot
   for (const name of ["Extend", "Show the price", PAY]) await button(other, name).click();
   await other.getByText(/^Ends in 1h \d+m/).waitFor();
 
-  // This comes last, because a blocked provider gets no extension.
-  const policy = await other.context().newPage();
+  // Only the launching browser changes a controller's policy, and a blocked provider gets no extension.
+  const policy = await page.context().newPage();
   await policy.goto(`${url}/nodes/${providers[0]?.operator.address}`);
   await policy.getByText("1 running").waitFor();
   const unconfirmed = policy.getByText(/confirmed your policy/);
