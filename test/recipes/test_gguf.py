@@ -1,5 +1,8 @@
 """Exports of a tiny model with the real converter and llama.cpp. LLAMA_CPP is the folder of their installation."""
 
+import sys
+from unittest.mock import Mock, patch
+
 import torch
 from test_scripts import Case, conversation
 from tiny import Task
@@ -47,7 +50,9 @@ class Gguf(Case):
         self.assertEqual([path.name for path in task.folder.glob("output/export/*.gguf")], ["tiny-Q4_K_M.gguf"])
 
         with self.subTest("a sample answer may end inside a character"):
-            from llama import serving
+            # That module reads a task's variables, and the server needs nothing of it.
+            with patch.dict(sys.modules, fidelity=Mock()):
+                from llama import serving
 
             vocabulary = AutoTokenizer.from_pretrained(self.folder / "thinker").get_vocab()
             only_first_byte = [[vocabulary["Ã"], 1000]]
