@@ -77,7 +77,7 @@ export interface StartOptions {
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
   /** Called once for each node, including replacements, before it receives any data. Throwing cancels the launch. */
   readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
-  /** @internal Called when a node begins to prepare, and no longer makes the order wait for the account's others. */
+  /** @internal Called when a node begins to prepare the order, which may first have waited for the account's others. */
   readonly onAdmitted?: (() => Promise<void>) | undefined;
   /** @internal The account's other keys, whose volumes are included too. */
   readonly otherKeys?: readonly Signer[] | undefined;

@@ -129,7 +129,7 @@ it("a long preparation outlasts a loss of contact, and its upload resumes", asyn
   await rejects(withOutage(800, 40, { isHurried: true }), offline);
 });
 
-it("an order counts as admitted once, when it no longer waits for the account's others", async () => {
+it("an order counts as admitted once, after its wait for the account's others", async () => {
   const answers = [{ isQueued: true }, { isQueued: true }, {}, {}, { isReady: true }];
   const left: number[] = [];
   const ask = async () => ({ doing: "", ratePerHour: 1n, ...answers.shift() });
