@@ -9,7 +9,7 @@ import { QueueTicket, type Ticket } from "../lease/order/queue-ticket.ts";
 import type { StoredError } from "../model/stored-error.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import type { Step } from "./plan.ts";
-import { hasPlaceChanged, ticketIdOf, withPlace } from "./queue-place.ts";
+import { hasPlaceChanged, holdersIn, ticketIdOf, withPlace } from "./queue-place.ts";
 import { type RunRecord, stopRequestOf } from "./record.ts";
 import { isLead } from "./roles/members.ts";
 import type { StepContext } from "./steps/context.ts";
@@ -31,7 +31,8 @@ export class PausedSearches {
     const mayWait = kind === "hire" ? waits || waitsUntil : kind === "replace" || kind === "move";
     if (mayWait && !this.#tickets.has(key)) {
       const Kind = kind === "hire" && isLead(record) ? GangTicket : QueueTicket;
-      this.#tickets.set(key, new Kind(links, ticketIdOf(record, key), record.createdAt));
+      const holders = holdersIn(record.retries[key]?.error);
+      this.#tickets.set(key, new Kind(links, ticketIdOf(record, key), record.createdAt, holders));
     }
     return this.#tickets.get(key);
   }

@@ -26,6 +26,10 @@ export function withPlace(error: StoredError, nodes: readonly Address[], place?:
   return { ...error, details: { ...others, queues: nodes.join(" "), ...details } };
 }
 
+/** Returns the nodes that hold the ticket of a failed search. */
+export const holdersIn = (error: StoredError | undefined): Address[] =>
+  `${error?.details.queues ?? ""}`.split(" ").filter((node) => isAddress(node));
+
 export function placeIn({ details }: StoredError): QueuePlace | undefined {
   const { position, queueNode: node, queueProvider, startsAt } = details;
   if (typeof position !== "number" || typeof node !== "string" || !isAddress(node)) return undefined;
@@ -50,9 +54,8 @@ export function queuePlaceOf({ retries, phase, isPreparing, pending }: RunRecord
 
 /** Gives back the tickets of a run that may have no supervisor. Never throws. */
 export async function leaveRecordedQueues(links: PeerConnections, record: RunRecord): Promise<void> {
-  const leaving = Object.entries(record.retries).map(([key, { error }]) => {
-    const nodes = `${error.details.queues ?? ""}`.split(" ").filter((node) => isAddress(node));
-    return leaveQueues(links, ticketIdOf(record, key), nodes);
-  });
+  const leaving = Object.entries(record.retries).map(([key, { error }]) =>
+    leaveQueues(links, ticketIdOf(record, key), holdersIn(error)),
+  );
   await Promise.all(leaving);
 }

@@ -1,14 +1,16 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { DekuperError, envelopeOf, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, envelopeOf, LEAD_SEAT, type RunStatus } from "@dekuper/protocol";
 import { savedUntil } from "../../src/lease/move/move.ts";
+import { GangTicket } from "../../src/lease/order/gang-ticket.ts";
 import { END_RULES, endKindOf } from "../../src/model/ends.ts";
 import { leaseAt, leaseKey } from "../../src/model/run.ts";
 import { storedError } from "../../src/model/stored-error.ts";
 import { MARKET_REFRESH_SECONDS, PausedSearches } from "../../src/run/paused-searches.ts";
 import { newRecord } from "../../src/run/phase.ts";
 import { planRetry, planRun, type Step } from "../../src/run/plan.ts";
+import { withPlace } from "../../src/run/queue-place.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { address, aRun, aSpec } from "../builders.ts";
 
@@ -91,6 +93,26 @@ describe("a waiting run", () => {
     equal(await searchTime(), 3);
     equal(await waiting({ terms: { waits: false, waitsUntil: 40 } }).searchTime(), 40);
   });
+
+  for (const [what, trial] of [
+    ["its ticket", undefined],
+    ["its gang's tickets", { replica: { seat: LEAD_SEAT } }],
+  ] as const)
+    it(`gives ${what} back where an earlier supervisor queued, if its first search succeeds`, async () => {
+      const left: unknown[] = [];
+      const links = { ask: async (...words: unknown[]) => left.push(words.slice(0, 3)) };
+      const queued = withPlace(error, [address(1), address(2)]);
+      const record = aRecord({ retries: { hire: { tries: 1, againAt: 2, error: queued } }, trial } as never);
+      const searches = new PausedSearches();
+      const ticket = searches.resume("hire", { kind: "hire" }, record, links as never);
+      equal(ticket instanceof GangTicket, trial !== undefined);
+      searches.end("hire");
+      await searches.settled();
+      deepEqual(
+        left,
+        [1, 2].map((node) => [address(node), "leave", { ticket: record.id }]),
+      );
+    });
 
   it("has the back-off of a displaced run", () => {
     for (const step of [

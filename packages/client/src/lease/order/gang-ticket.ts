@@ -25,6 +25,8 @@ export class GangTicket implements Ticket {
   readonly #links: Pick<PeerConnections, "ask">;
   readonly #group: TicketGroup;
   readonly #members = new Map<Hex, MemberTicket>();
+  /** The nodes that got tickets from an earlier supervisor. */
+  #inherited: readonly Address[];
   /** True while a member waits only for nodes without a queue. */
   #isBlocked = false;
   #requests: Promise<void> = Promise.resolve();
@@ -35,10 +37,11 @@ export class GangTicket implements Ticket {
   #random = 1;
 
   /** `id` is the lead's, and `since` is when the group was submitted, in Unix milliseconds. */
-  constructor(links: Pick<PeerConnections, "ask">, id: Hex, since: number) {
+  constructor(links: Pick<PeerConnections, "ask">, id: Hex, since: number, holders: readonly Address[] = []) {
     this.#links = links;
     this.id = id;
     this.#group = { id, since: Math.floor(since) };
+    this.#inherited = holders;
   }
 
   /** Returns a member's ticket. */
@@ -56,7 +59,8 @@ export class GangTicket implements Ticket {
   }
 
   get nodes(): readonly Address[] {
-    return [...new Set([...this.#members.values()].flatMap(({ holders }) => [...holders]))];
+    const own = [...this.#members.values()].flatMap(({ holders }) => [...holders]);
+    return [...new Set([...this.#inherited, ...own])];
   }
 
   get hasNews(): boolean {
@@ -110,6 +114,8 @@ export class GangTicket implements Ticket {
       const leaving = [...this.#members.values()].map(({ id, holders }) =>
         leaveQueues(this.#links, id, [...holders]),
       );
+      leaving.push(leaveQueues(this.#links, this.id, this.#inherited)); // the lead's id stands for the group
+      this.#inherited = [];
       this.#members.clear();
       await Promise.all(leaving);
     });

@@ -53,15 +53,16 @@ export class QueueTicket {
   #queues: readonly Queue[] = [];
   #needs = 1;
   /** All nodes that may have the ticket. */
-  readonly #holders = new Set<Address>();
+  readonly #holders: Set<Address>;
   readonly #chosen = new Set<Address>();
   #sending: Promise<unknown> = Promise.resolve();
 
-  /** `since` is when the run was submitted, in Unix milliseconds. */
-  constructor(links: Links, id: Hex, since: number) {
+  /** `since` is when the run was submitted, in Unix milliseconds. `holders` got the ticket from an earlier supervisor. */
+  constructor(links: Links, id: Hex, since: number, holders: readonly Address[] = []) {
     this.#links = links;
     this.id = id;
     this.#since = since;
+    this.#holders = new Set(holders);
   }
 
   get nodes(): readonly Address[] {
