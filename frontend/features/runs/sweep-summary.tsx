@@ -53,6 +53,9 @@ export function SweepSummary({ id, all, deleted, entries, reader, token, now }: 
   const [wantsFailed, setWantsFailed] = useState(false);
   const isFiltered = wantsFailed && sweep?.tally.failed !== undefined;
   const { shown, pager } = usePages(sweep?.trials.filter(({ isFailed }) => isFailed || !isFiltered) ?? []);
+  // A member's machine is read with its row, which the list below does only for those in view.
+  const members = sweep?.hasRoles ? shown.map(({ run }) => run) : [];
+  useEffect(() => reader?.want(members, "row"));
   if (sweep === undefined) return null;
   const { ranking, metric, tally } = sweep;
   const isByBest = ranking?.rankedBy === "best";
