@@ -34,7 +34,7 @@ export async function storeAndSignResult(
   journal.recordRun(record, ended);
   const { run = ended } = journal.find(record) ?? {};
   // An unreadable spec must not cost the run its result.
-  const spec = await deps.taskData.spec(record, key).catch(() => undefined);
+  const spec = await deps.taskData.specIfReadable(record);
   const isLossJudged = spec !== undefined && !isWasteAllowed(spec.env, "diverged");
   const judged = (): EndedRun =>
     isLossJudged && deps.waste.hasDiverged(record) ? { ...run, hasDiverged: true } : run;

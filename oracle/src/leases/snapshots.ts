@@ -26,6 +26,8 @@ export type SnapshotDeps = BundleDeps &
     readonly health: Pick<Health, "note">;
     /** The time between snapshots, in milliseconds. A new checkpoint may trigger an extra snapshot in between. */
     readonly intervalMs: number;
+    /** Tells whether a lease's task has `finalCheckpoint: skip`. */
+    readonly skipsFinalCheckpoint?: (lease: LeaseRecord) => Promise<boolean>;
     /** Receives the duration and size of each complete copy. `scratchBytes` is the part in the home and temporary folders. */
     readonly onCopied?: (
       lease: LeaseRecord,
@@ -229,6 +231,9 @@ export class SnapshotScheduler {
     const schedule = this.scheduleOf(lease);
     const frozen = await this.freezing.freeze(lease, places, limit, { keep: schedule.unfinished });
     if (this.freezing.isStarting(lease)) schedule.waitingSince = undefined;
+    // A background snapshot that has waited for a save to finish may find the commands ended, with the checkpoint to be skipped.
+    if (options.background && frozen?.kind === "end" && (await this.deps.skipsFinalCheckpoint?.(lease)))
+      return void (await this.freezing.thaw(lease, places, frozen));
     const earlier = frozen?.commit ?? (places.includes(undefined) ? undefined : schedule.unfinished);
     // No restart resumes from a snapshot of these kinds, so the one before it must be completed first.
     const needsEarlier =

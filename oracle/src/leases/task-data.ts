@@ -40,6 +40,11 @@ export class TaskDataStore {
     );
   }
 
+  /** For callers that can do without the spec. */
+  async specIfReadable(record: LeaseRecord): Promise<TaskSpec | undefined> {
+    return record.key && this.spec(record, record.key).catch(() => undefined);
+  }
+
   /** Stores an encrypted spec that has come with a request. Throws `BLOB_CORRUPT` unless it has this digest. */
   async putSpec(lease: ConsumerLease, digest: Digest, bytes: Uint8Array): Promise<void> {
     await this.blobs.put(savedPinPrefixOfKind(lease, "spec") + digest, digest, bytes);

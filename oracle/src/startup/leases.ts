@@ -126,6 +126,8 @@ export function runLeases(
     stepAt: (record, timeMs) => times.stepAt(record, timeMs),
     lossesOf: (record, hasEnded) => waste.lossEvidenceOf(record, hasEnded),
     intervalMs: config.snapshotInterval * 1000,
+    skipsFinalCheckpoint: async (record) =>
+      (await taskData.specIfReadable(record))?.skipsFinalCheckpoint === true,
     onCopied: (lease, copy) =>
       journal.recordSlowCopy(
         lease,

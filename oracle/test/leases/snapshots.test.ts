@@ -34,6 +34,7 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
     step: undefined as number | undefined,
     moments: [] as Partial<WorkerFileState>[],
     isTorn: false,
+    skipsFinal: false,
     /** If set, the next copy of a checkpoint calls this, and waits for its answer or its own abort. */
     onCopy: undefined as (() => Promise<void>) | undefined,
   };
@@ -72,6 +73,7 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
   const blobs = await aStore(t);
   const snapshots = new SnapshotScheduler({
     ...{ driver, blobs, journal, intervalMs: 3_000 },
+    skipsFinalCheckpoint: async () => state.skipsFinal,
     stepsOf: () =>
       state.step === undefined
         ? undefined
@@ -318,6 +320,19 @@ describe("a result that skips its checkpoint", () => {
     assert.equal((await skip(lease))?.trees[0]?.root, rootOf("rows 2"));
     assert.deepEqual([(await textsIn("output"))[0], (await textsIn("checkpoint"))[0]], ["rows 1", "step 1"]);
     assert.deepEqual([record().newer?.kind, await onDisk("step 2")], ["skipped", []]);
+  });
+
+  it("is not preceded by a background snapshot that finds the commands finished", async (t) => {
+    const { state, clock, folders, consider, onDisk } = await running(t);
+    state.moments = [inPhase("finished"), inPhase("finished")];
+    folders.checkpoint = ["final"];
+    await consider();
+    for (const skipsFinal of [true, false]) {
+      state.skipsFinal = skipsFinal;
+      clock.now += 60_000;
+      await consider();
+      assert.deepEqual(await onDisk("final"), skipsFinal ? [] : ["final"]);
+    }
   });
 
   it("is an ordinary snapshot if there is no checkpoint to skip", async (t) => {
