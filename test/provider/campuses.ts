@@ -69,6 +69,8 @@ export interface Campus {
   readonly volume: string;
   /** The address of this process's end of the cluster's link. */
   readonly host: string;
+  /** The private address of its machine. */
+  readonly node: string;
 }
 
 /** Has a registry and an RPC under the names of real ones, and routes between the groups. */
@@ -173,6 +175,6 @@ export class Internet {
       ip(way, "-netns", netns);
       nft(`add rule routers leaving ip saddr ${node} snat to ${SOUTH} fully-random`);
     }
-    return { cluster, netns: netnsPath, stateDir, volume, host };
+    return { cluster, netns: netnsPath, stateDir, volume, host, node };
   }
 }

@@ -250,6 +250,7 @@ it("two groups found a market", { timeout: 3_600_000 }, async (t) => {
     provider: north,
     campus: northCampus,
     consumer: south,
+    fellow: southCampus.node,
     images: images(),
     rpcUrl: publicRpc.url,
     certificate: internet.certificate,

@@ -17,6 +17,8 @@ export interface Operation {
   readonly provider: Party;
   readonly campus: Campus;
   readonly consumer: Party;
+  /** The address of the market's other node, which the daemon keeps dialling. */
+  readonly fellow: string;
   readonly images: ImagesFile;
   /** On the loopback address. It must answer under any host name, which geth itself does not. */
   readonly rpcUrl: string;
@@ -30,7 +32,7 @@ const SAVES_AT_THE_END =
 const calmly = { intervalMs: 1_000 };
 
 export async function operateNode(t: TestContext, operation: Operation): Promise<void> {
-  const { provider, campus, consumer, images, rpcUrl, certificate } = operation;
+  const { provider, campus, consumer, fellow, images, rpcUrl, certificate } = operation;
   const [install = "", status = "", ...unread] = ["install.md", "operate.md"].flatMap((page) =>
     blocksOf(`docs/providers/${page}`).flat(),
   );
@@ -192,7 +194,10 @@ export async function operateNode(t: TestContext, operation: Operation): Promise
         assert.ok(objects.includes(part), part);
       await consumer.run("dekuper stop online --yes");
       await online.ended;
-      assert.deepEqual(proxy.refused, []);
+      assert.deepEqual(
+        proxy.refused.filter((target) => target !== `${fellow}:4002`),
+        [],
+      );
     },
   );
 
