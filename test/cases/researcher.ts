@@ -115,7 +115,9 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
       { ...task, command: "echo serving; python3 -m http.server 8000 -b 127.0.0.1" },
       "--detach",
     ).output();
-    t.after(() => user.start("stop", "box", "--now").ended);
+    // From another project, only its id lets a command change a run.
+    const { id } = await user.json<{ id: string }>("show", "box");
+    t.after(() => user.start("stop", id, "--now").ended);
     for (const _ of [1, 2]) await user.start("ssh-config").output();
     assert.match(
       readFileSync(join(cwd, ".ssh", "config"), "utf8"),
@@ -140,8 +142,8 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
         scp $F page box.dekuper:
         rsync -a -e "ssh $F" "a b/" box.dekuper:synced
         scp $F -r box.dekuper:synced back
-        dekuper cp back box:/output/copied
-        dekuper cp box:/output/copied/c/data data
+        dekuper cp back ${id}:/output/copied
+        dekuper cp ${id}:/output/copied/c/data data
         cmp data "a b/c/data"`).output();
     const firewall = createTcpServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
     t.after(() => firewall.close());
@@ -167,7 +169,7 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     const lost = sh("ssh $F nothing.dekuper true");
     assert.equal(await lost.ended, 255);
     assert.match(lost.stderr(), /NOT_FOUND/);
-    await sh("dekuper stop box --now").output();
+    await sh(`dekuper stop ${id} --now`).output();
     assert.equal(await tunnel.ended, 255);
     assert.equal(await sh("ssh $F box.dekuper true").ended, 255);
   });
