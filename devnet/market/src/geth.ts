@@ -74,15 +74,17 @@ export async function startGeth(folder: string, options: GethOptions): Promise<G
   return { rpcUrl, fund, stop, start, [Symbol.asyncDispose]: stop };
 }
 
-/** `geth --dev` alone turns on a later fork without Amsterdam, and so has prices that no real chain has. It keeps a genesis that it finds. */
+/** `geth --dev` alone turns on every fork that it knows, also those that no real chain has yet. It keeps a genesis that it finds. */
 async function writeGenesis(geth: string, folder: string, { rules, chainId }: GethOptions): Promise<void> {
   const run = promisify(execFile);
   const { config, alloc, ...genesis } = JSON.parse((await run(geth, ["--dev", "dumpgenesis"])).stdout);
-  const { bogotaTime: _, ...osaka } = config;
+  // It lists the forks in their order.
+  const forks = Object.keys(config).filter((key) => key.endsWith("Time"));
+  const later = forks.slice(forks.indexOf(`${rules}Time`) + 1).map((key) => [key, undefined]);
   const content = {
     ...genesis,
     gasLimit: toHex(BLOCK_GAS),
-    config: { ...osaka, ...(chainId && { chainId }), ...(rules === "amsterdam" && { amsterdamTime: 0 }) },
+    config: { ...config, ...Object.fromEntries(later), ...(chainId && { chainId }) },
     alloc: { ...alloc, [DEVELOPER]: { balance: toHex(2n ** 128n) } },
   };
   const file = join(folder, "genesis.json");
