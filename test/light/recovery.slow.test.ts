@@ -30,7 +30,7 @@ it("a snapshot names the step of its save, and a restart names the crash", async
   await user.release("crash");
   assert.match(
     await run.output(),
-    /^checked +1 file, as signed by the provider; the log is not in the receipt$/m,
+    /^checked +1 file, as signed by the provider; the log and checkpoint\/ are not in the receipt$/m,
   );
   assert.match(run.stderr(), /The command failed with exit code 3\. All workers start again from the last/);
   assert.match(await outputHere(user, "show", "crash"), /Restarted\. The command failed with exit code 3\./);
