@@ -81,7 +81,8 @@ describe("secrets", { concurrency: true }, () => {
     await outputHere(user, ...train(), ...among(0, 1));
     await outputHere(user, "trust", "remove", trusted.address);
     await assertRefused(user, [...train(), "--resume"], /the saved work/);
-    const { id } = await jsonHere<{ id: string }>(user, ...train(), "--resume", "--to", user.path("second"));
+    const intoSecond = train().with(-1, user.path("second"));
+    const { id } = await jsonHere<{ id: string }>(user, ...intoSecond, "--resume");
     await assertRefused(user, [...train(), "--resume"], /the saved work/);
     assert.match(
       await outputHere(user, ...train(), "--resume", ...SECRET, "--dry-run"),
