@@ -209,6 +209,11 @@ export class FolderSink implements ResultSink {
   }
 
   private async show(): Promise<void> {
+    // If the first commit is cut off, its files must not make the folder look like somebody else's.
+    if (this.state === undefined) {
+      this.state = { salt: this.salt, entries: {} };
+      await writeState(this.folder, this.state, this.metadata);
+    }
     await this.retainSuccess();
     const names = new Set([...this.next.keys(), ...this.files.map(({ path }) => path)]);
     const preserved = new Set(this.state?.preserved);

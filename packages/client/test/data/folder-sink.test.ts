@@ -61,6 +61,20 @@ describe("a folder that takes results", () => {
     await rejects(bring(sink, repeated, salt, spec), { code: "RESULT_INVALID" });
   });
 
+  it("stays its run's own if the first commit is cut off", async () => {
+    const target = join(folder, "halfway");
+    const written = [{ files: { first: "1", "in/second": "2" } }];
+    const sink = await folderSink(target, { salt });
+    await bring(sink, written);
+    await mkdir(join(target, "output"));
+    await writeFile(join(target, "output", "in"), "ends the commit halfway");
+    await rejects(sink.commit(), /is in the way/);
+    await rm(join(target, "output", "in"));
+    await rejects(folderSink(target, { salt: `0x${"77".repeat(32)}` }), /exists already/);
+    deepEqual((await show(target, written)).spared, []);
+    deepEqual(await visible(join(target, "output")), ["first", "in"]);
+  });
+
   it("keeps what a lost provider wrote, but not what its replacement deletes", async () => {
     const target = join(folder, "replaced");
     await (await show(target, [{ files: { old: "1" } }])).preserve?.();
