@@ -23,6 +23,10 @@ const isManual = (file: string): boolean => /^docs\/|^(?!examples\/).*\.md$/.tes
 /** What runs suites and drives markets. The quick and CI tiers try it with every change. */
 const isHarness = (file: string): boolean => isWithin(file, "test/kit") || isWithin(file, "test/lib");
 
+/** Whoever names a package's folder means its product, not its tests. */
+const withoutTestsBelow = (path: string, files: readonly string[]): readonly string[] =>
+  isTestCode(`${path}/`) ? files : files.filter((file) => file === path || !isTestCode(file));
+
 export class Dependencies {
   readonly files: ReadonlyMap<string, FileState>;
   /** The folders of the npm packages. */
@@ -84,12 +88,13 @@ export class Dependencies {
     const { command, files = command.filter((word) => this.files.has(word)), subject } = suite;
     if (subject === undefined) return this.knownInputsOf({ ...suite, files });
     const tested = new Set(files);
-    for (const file of tested)
-      for (const next of this.#directOf(file))
+    for (const file of tested) {
+      const named = this.#pathsOf(file).flatMap((path) => withoutTestsBelow(path, this.#resolve(path, file)));
+      for (const next of [...named, ...this.#packageOf(file)])
         if (!this.isProduct(next) && !isHarness(next) && next !== RECORD_FILE) tested.add(next);
+    }
     for (const path of subject)
-      for (const file of this.#filesIn(path))
-        if (isTestCode(`${path}/`) || !isTestCode(file)) tested.add(file);
+      for (const file of withoutTestsBelow(path, this.#filesIn(path))) tested.add(file);
     return tested;
   }
 

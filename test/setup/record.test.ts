@@ -75,6 +75,14 @@ describe("a slow suite with a subject", () => {
     });
   }
 
+  it("stays fresh after an edit of the tests in a folder that it names", () => {
+    const { open, pass, edit } = checkout();
+    edit("test/saves/a.test.ts", 'new URL("../../sdk", import.meta.url);');
+    pass(saves);
+    edit("sdk/saves/test/copy.test.ts");
+    assert.ok(!open().isStale(saves));
+  });
+
   it("is stale while a file is deleted, and fresh once it is restored", () => {
     const { root, open, pass, edit } = checkout();
     pass(saves);
